@@ -28,7 +28,7 @@ def test_a_plain_server_is_told_and_only_read(tmp_path: Path) -> None:
         assert (node["role"], node["healthy"], node["timeline"]) == ("primary", True, 1)
         assert shown["failover"]["to"] is None
         assert any("fsync = off" in remark for remark in shown["remarks"])
-        assert "a failover now: no standby" in outlast("status", "--dsn", server.dsn).out
+        assert "failover risk: no standby" in outlast("status", "--dsn", server.dsn).out
     said = re.findall(r"(?:statement|execute [^:]*):\s+(\w+(?: \w+)?)", (log / "all.log").read_text())
     assert said
     assert [words for words in said if not LOOKS.match(words)] == []

@@ -16,13 +16,13 @@ def test_the_answers_come_up_as_a_lab(tmp_path: Path) -> None:
         [
             ("System", ""),
             ("Nodes", "1"),
-            ("Commits", ""),
-            ("Timing", "fast"),
+            ("Synchronous replication", ""),
+            ("Timeouts", "fast"),
             ("Prometheus", "n"),
-            ("Published", "free"),
+            ("Port of the first node", "free"),
             ("Name of the lab", "asked"),
-            ("Keep this", str(kept)),
-            ("Bring it up", "y"),
+            ("Save as", str(kept)),
+            ("Start the cluster now", "y"),
         ]
     )
     code, out = talk.end()

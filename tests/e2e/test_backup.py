@@ -79,8 +79,8 @@ def test_restores_are_asked_removed_refused_and_broken_archives_seen(user: str) 
         assert there["archive"]["last"] >= made.json["wal_stop"]
         refused(outlast("restore", "--to", "2020-01-01", user=user), 64, "before the end of the first backup")
         refused(outlast("restore", "--to", "2999-01-01", user=user), 64, "has not come yet")
-        refused(outlast("restore", "--to", "when it was well", user=user), 64, "is not a time")
-        refused(outlast("restore", "--latest", "--name", "p", user=user), 64, "exclude each other")
+        refused(outlast("restore", "--to", "when it was well", user=user), 64, "is not a valid timestamp")
+        refused(outlast("restore", "--latest", "--name", "p", user=user), 64, "specify only one of")
         refused(outlast("restore", "--name", "nowhere", user=user), 1, "a restore point of that name")
         sql("create table kept (n int)", user)
         now = datetime.now(UTC).isoformat()  # nothing is committed after it, until the restore itself commits

@@ -57,7 +57,7 @@ def test_a_version_need_not_be_a_release(version: str, tmp_path: Path) -> None:
         ("--bin=patroni=/nowhere", "no executable patroni at /nowhere"),
         ("--bin=postgres=/bin/true", "no executable postgres"),
         ("--bin=mysql=/usr", "must be one of postgres"),
-        ("--bin=etcd=/usr --runtime=docker", "containers cannot"),
+        ("--bin=etcd=/usr --runtime=docker", "cannot be used with the docker runtime"),
     ],
 )
 def test_a_build_that_will_not_do_is_refused(words: str, reason: str) -> None:

@@ -66,7 +66,7 @@ def test_a_system_runs_on_the_postgresql_of_a_users_image(system: str, more: lis
         (["--image", "nowhere:1"], "docker pull nowhere:1"),
         (["--image", BASE_IMAGE], "has no PostgreSQL"),
         (["--image", DEBIAN, "--set", "version=17"], "has no PostgreSQL 17; found: 15."),
-        (["--image", DEBIAN, "--runtime", "netns"], "only containers have an image"),
+        (["--image", DEBIAN, "--runtime", "netns"], "an image requires the docker runtime"),
     ],
 )
 def test_an_image_that_will_not_do_is_refused_with_nothing_made(words: list[str], reason: str) -> None:

@@ -108,10 +108,10 @@ def test_on_pytest_6_the_fixture_is_refused_and_other_tests_run(programs: Path, 
         "-p",
         "no:anyio",
         "test_two.py",
-    ]  # anyio needs pytest 7 too
+    ]  # anyio requires pytest 7 too
     done = run(command, tmp_path, PYTHONPATH=str(tmp_path / "old"))
     assert "1 passed, 1 error" in done.stdout, done.stdout + done.stderr
-    assert "needs pytest 7 or newer" in done.stdout
+    assert "requires pytest 7 or newer" in done.stdout
 
 
 @pytest.mark.lab

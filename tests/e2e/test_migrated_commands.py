@@ -183,7 +183,7 @@ CLINIC_AFTER = (
     Line(
         "docker compose exec pgaf-monitor bash /opt/pgaf/perform-failover.sh",
         "outlast failover",
-        "leads after",
+        "became the primary after",
     ),
     Line(
         "psql … INSERT INTO audit_log …",
@@ -259,18 +259,18 @@ PATRONI = (
     ),
     Line("docker restart patroni-node-1 …", "outlast restart", "restarted patroni-node"),
     Line("patronictl list", "outlast list", "patroni-node-1"),
-    Line("patronictl pause", "outlast pause && outlast status", "paused: its manager does nothing by itself"),
+    Line("patronictl pause", "outlast pause && outlast status", "automatic failover is paused"),
     Line(
         "patronictl resume",
         "outlast resume && outlast status --json | jq .paused",
-        "^.*no longer paused.*\nfalse",
+        "^.*automatic failover resumed.*\nfalse",
     ),
     Line(
         "patronictl edit-config -p work_mem=9MB",
         "outlast edit-config -p work_mem=9MB",
-        "nothing had to restart",
+        "no restart was needed",
     ),
-    Line("patronictl reinit …", f"outlast reinit $({STANDBY})", "streams from a new copy"),
+    Line("patronictl reinit …", f"outlast reinit $({STANDBY})", "it is streaming again"),
     Line(
         "./scripts/patroni/chaos-test.sh health",
         "outlast chaos health --duration 5 --lab patroni-3dcs --log logs",

@@ -83,7 +83,10 @@ def test_the_parts_of_a_plugin_are_listed_and_can_be_used(install, outlast):
             GOOD.replace('"hiccup": ".faults:Hiccup"', '"cough": 3'),
             "plugin bad: its fault cough is not a Fault",
         ),
-        (GOOD.replace('hiccup": ".', 'cough": "good.'), "plugin bad: its fault cough calls itself hiccup"),
+        (
+            GOOD.replace('hiccup": ".', 'cough": "good.'),
+            "plugin bad: its fault cough declares a different name, hiccup",
+        ),
         (GOOD.replace('{"hiccup": ".faults:Hiccup"}', "[1]"), "plugin bad is skipped: bad:PLUGIN cannot be"),
     ],
     ids=["import", "exit", "type", "taken", "part", "part-type", "part-name", "listing"],
@@ -165,18 +168,30 @@ DURATION = sdk.ClusterSection("duration", int, "", annotation=int)
             "workload mine is missing checkers, generator",
         ),
         ("faults={'mine': '.parts:RaisingFault'}", "ls faults", "fault mine is skipped: KeyError"),
-        ("routes={'mine': '.parts:NoViews'}", "validate switchover", "route mine lacks views"),
+        ("routes={'mine': '.parts:NoViews'}", "validate switchover", "route mine is missing views"),
         (
             "routes={'mine': '.parts:NoService'}",
             "validate switchover",
             "route mine requires the service absent",
         ),
-        ("routes={'mine': '.parts:LibpqRoute'}", "validate switchover", "route mine calls itself libpq"),
+        (
+            "routes={'mine': '.parts:LibpqRoute'}",
+            "validate switchover",
+            "route mine declares a different name, libpq",
+        ),
         ("routes={'mine': '.parts:Raises'}", "validate switchover", "route mine is skipped: KeyError"),
-        ("routes={'pgpool': '.parts:Raises'}", "validate pgpool", "route pgpool is skipped: Outlast has"),
-        ("importers={'mine': '.parts:Plain'}", "import INI", "importer mine lacks name, rank, fits, read"),
+        (
+            "routes={'pgpool': '.parts:Raises'}",
+            "validate pgpool",
+            "route pgpool is skipped: the name is reserved",
+        ),
+        (
+            "importers={'mine': '.parts:Plain'}",
+            "import INI",
+            "importer mine is missing name, rank, fits, read",
+        ),
         ("importers={'mine': '.parts:Raises'}", "import INI", "importer mine is skipped: KeyError"),
-        ("sections={'duration': '.parts:DURATION'}", "ls settings", "section duration has the name of"),
+        ("sections={'duration': '.parts:DURATION'}", "ls settings", "section duration conflicts with"),
         ("presets='preset/*.yaml'", "ls presets", "presets are missing: no file in"),
     ],
 )
@@ -196,7 +211,7 @@ def test_a_part_with_a_mistake_does_not_break_other_commands(
     ("part", "line"),
     [
         ("Plain", "is not a System"),
-        ("NoDeploy", "lacks attach, deploy, ports"),
+        ("NoDeploy", "is missing attach, deploy, ports"),
         ("Variant", "has PostgreSQL servers (has-servers), so the plugin must declare its traits"),
     ],
 )

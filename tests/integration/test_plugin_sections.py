@@ -106,9 +106,9 @@ def test_mistakes_are_refused_with_their_place(evaluate):
         """[refusal(load_cluster, "typo.yaml"), refusal(load_cluster, "store", ["store.quorum=0"]),
         refusal(load_cluster, "store", ["system=stor"]), ignored_section(ClusterSpec(store={"quorum": 3}))]""",
     )
-    assert typo == "typo.yaml:4: store.quorom: is not a setting (did you mean 'quorum'?)"
+    assert typo == "typo.yaml:4: store.quorom: unknown setting (did you mean 'quorum'?)"
     assert value.startswith("--set store.quorum=0: store.quorum: must be a whole number from 1")
-    assert system.endswith("attached, store, got the text 'stor' (did you mean 'store'?)")
+    assert system.endswith("attached, store, got the string 'stor' (did you mean 'store'?)")
     assert foreign.startswith("store.quorum would have no effect, because this cluster runs patroni")
 
 
@@ -151,8 +151,8 @@ def test_stored_documents_outlive_the_plugin(evaluate, tmp_path):
         refusal(read_stored_cluster, pathlib.Path("lab.json"))]""",
     )
     assert route == "direct"
-    assert "'store' is not a setting of a cluster" in rerun
-    assert lab == "the system store is not installed (install its plugin again)"
+    assert "unknown cluster setting 'store'" in rerun
+    assert lab == "the system store is not installed (reinstall the plugin that provides it)"
 
 
 @pytest.mark.parametrize("command", ["check", "report"])

@@ -64,7 +64,9 @@ def test_the_kit_fails_a_fault_that_does_not_probe(
         return Effect(True, "trust me")
 
     monkeypatch.setattr(type(released), "effective", always)
-    with pytest.raises(AssertionError, match="has not acted, but does not report that: trust me"):
+    with pytest.raises(
+        AssertionError, match="was not injected, but does not report that it has no effect: trust me"
+    ):
         Impatient().test_it_reports_no_effect_before_it_acts(released, cluster)
 
 
@@ -88,7 +90,7 @@ def test_the_kit_fails_a_fault_that_heals_only_from_its_own_memory(
     contract = Impatient()
     monkeypatch.setattr(contract, "effect_timeout_s", 1.0)
     try:
-        with pytest.raises(AssertionError, match="still holds after it was healed once"):
+        with pytest.raises(AssertionError, match="is still in effect after it was healed once"):
             contract.test_it_takes_effect_and_heals(released, cluster)
     finally:
         asyncio.run(heal(released, cluster, injections[0]))

@@ -239,10 +239,10 @@ async def test_attaching_again_follows_the_pods_and_keeps_edits(
         (["k8s://db/orders?colour=red"], "unknown option 'colour'"),
         (["k8s://db/orders?user=a", "--user", "b"], "specified twice"),
         (["k8s://db/orders", "--selector", ""], "must be a label selector"),
-        (["k8s://db/orders", "--ssh", "root"], "does not go with k8s://"),
+        (["k8s://db/orders", "--ssh", "root"], "cannot be used with k8s://"),
         (["k8s://db/orders", "host=127.0.0.1"], "identifies the entire cluster"),
-        (["host=127.0.0.1", "--context", "prod"], "--context: goes only with k8s://"),
-        (["orders.yaml", "--relay-image", "python"], "--relay-image: goes only with k8s://"),
+        (["host=127.0.0.1", "--context", "prod"], "--context: can be used only with k8s://"),
+        (["orders.yaml", "--relay-image", "python"], "--relay-image: can be used only with k8s://"),
     ],
 )
 def test_what_cannot_be_honoured_is_refused_before_kubectl_runs(

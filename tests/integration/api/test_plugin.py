@@ -111,9 +111,9 @@ def test_hosts_and_ports_lead_to_a_cluster_that_is_not_ours(project: pytest.Pyte
     result.assert_outcomes(passed=1)
     dsn = "host=db1,db2 port=5432,5433 user=app dbname=postgres passfile='/etc/my pass'"
     assert asked() == [("patroni", {"dsn": dsn})]
-    result.stdout.fnmatch_lines([f"outlast: on {dsn}"])
+    result.stdout.fnmatch_lines([f"outlast: using {dsn}"])
     refused = run(project, "-o", "ha_ports=1 2 3")
-    assert "one port, or one for each" in refused.stdout.str() + refused.stderr.str()
+    assert "one port, or one port for each" in refused.stdout.str() + refused.stderr.str()
 
 
 def test_slow_and_destructive_select(project: pytest.Pytester) -> None:
@@ -133,7 +133,7 @@ def test_slow_and_destructive_select(project: pytest.Pytester) -> None:
     run(project).assert_outcomes(passed=4)
     spared = run(project, "--ha-dsn", "host=db")
     spared.assert_outcomes(passed=3, skipped=1)
-    spared.stdout.fnmatch_lines(["*--ha-run-destructive runs it all the same"])
+    spared.stdout.fnmatch_lines(["*pass --ha-run-destructive to run it"])
     run(project, "--ha-dsn", "host=db", "--ha-run-destructive").assert_outcomes(passed=4)
     run(project, "--ha-dsn", "host=db", "-o", "ha_destructive=true").assert_outcomes(passed=4)
 
@@ -148,7 +148,7 @@ def test_the_former_names_hold_with_a_warning(project: pytest.Pytester) -> None:
     )
     spared = run(project, "--ha-dsn", "host=db")
     spared.assert_outcomes(skipped=1)
-    spared.stdout.fnmatch_lines(["*the marker destructive is called ha_destructive now*"])
+    spared.stdout.fnmatch_lines(["*the marker destructive is deprecated: use ha_destructive*"])
     allowed = run(project, "--ha-dsn", "host=db", "--run-destructive")
     allowed.assert_outcomes(passed=1)
 
@@ -181,7 +181,7 @@ def test_a_cluster_that_does_not_come_up_is_an_error_never_a_skip(
     project.makepyfile("def test_a(ha_cluster): pass")
     failed = run(project)
     failed.assert_outcomes(errors=1)
-    failed.stdout.fnmatch_lines([f"*no cluster: {error}*"])
+    failed.stdout.fnmatch_lines([f"*cannot start the cluster: {error}*"])
 
 
 def test_a_fault_that_cannot_be_had_skips_the_test_with_its_reason(project: pytest.Pytester) -> None:
@@ -199,7 +199,10 @@ def test_a_fault_that_cannot_be_had_skips_the_test_with_its_reason(project: pyte
 
 @pytest.mark.parametrize(
     ("marker", "said"),
-    [("'patroni', scope='weekly'", "is none of function"), ("'patroni', 3, 4", "the marker ha_cluster")],
+    [
+        ("'patroni', scope='weekly'", "must be one of function"),
+        ("'patroni', 3, 4", "invalid ha_cluster marker"),
+    ],
 )
 def test_a_marker_that_makes_no_sense_is_told_with_its_test(
     project: pytest.Pytester, marker: str, said: str

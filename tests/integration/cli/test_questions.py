@@ -1,4 +1,4 @@
-"""``up -i`` asks on a terminal, asks again where an answer can't be, and writes down what was asked for."""
+"""``up -i`` requires a terminal, asks again where an answer can't be, and writes down what was asked for."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_without_a_terminal_it_refuses() -> None:
         check=False,
     )
     assert (done.returncode, done.stdout) == (64, "")
-    assert "asks on a terminal" in done.stderr
+    assert "requires a terminal" in done.stderr
 
 
 def test_answers_become_a_file_and_bad_ones_are_asked_again(tmp_path: Path) -> None:
@@ -47,26 +47,26 @@ def test_answers_become_a_file_and_bad_ones_are_asked_again(tmp_path: Path) -> N
     talk.answers(
         [
             ("System", "oracle"),
-            ("there is no system oracle", "streaming"),
+            ("unknown system oracle", "streaming"),
             ("Nodes", "none"),
             ("not a whole number", "99"),
-            ("from 0 to 32", "4"),
-            ("only serve reads", "4"),
+            ("between 0 and 32", "4"),
+            ("are read-only", "4"),
             ("at most 3", "1"),
-            ("Commits wait", "sometimes"),
-            ("Commits wait", "quorum"),
-            ("Timing", "fast"),
-            ("Data to start with", ""),
-            ("Archive", ""),
-            ("Before the nodes", "none"),
+            ("Synchronous replication", "sometimes"),
+            ("Synchronous replication", "quorum"),
+            ("Timeouts", "fast"),
+            ("Sample dataset", ""),
+            ("Backups", ""),
+            ("Proxy in front", "none"),
             ("Prometheus", "n"),
-            ("Published", "99999"),
-            ("Published", "15432"),
+            ("Port of the first node", "99999"),
+            ("Port of the first node", "15432"),
             ("Name of the lab", "../x"),
             ("Name of the lab", "mine"),
-            ("Keep this", "mine.txt"),
-            ("ends with .yaml", "mine.yaml"),
-            ("Bring it up", "n"),
+            ("Save as", "mine.txt"),
+            ("must end with .yaml", "mine.yaml"),
+            ("Start the cluster now", "n"),
         ]
     )
     assert talk.end() == (0, "")
@@ -83,11 +83,11 @@ def test_what_is_given_as_an_option_is_not_asked_and_giving_up_leaves_nothing(tm
     talk = Talk(
         "up", "etcd", "-i", "--profile", "fast", "--set", "nodes=1", "--set", "ports={}", cwd=str(tmp_path)
     )
-    talk.answers([("System", ""), ("Commits", ""), ("Prometheus", "")])
+    talk.answers([("System", ""), ("Synchronous replication", ""), ("Prometheus", "")])
     talk.answer("Name of the lab", "\x04")  # the end of what a person has to say
     code, out = talk.end()
     assert (code, out) == (130, "")
-    assert "Timing" not in talk.said
+    assert "Timeouts" not in talk.said
     assert "Nodes" not in talk.said
     assert [path for path in tmp_path.rglob("*") if not path.is_dir()] == []
 

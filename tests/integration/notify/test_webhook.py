@@ -121,7 +121,7 @@ def test_a_receiver_that_hangs_delays_the_end_by_no_more_than_is_said(heard: Hea
     "url", ["", "nowhere", "ftp://h/", "http://", "http://h:x/", "http://h:0/", "file:///etc"]
 )
 def test_what_is_no_address_is_refused(url: str) -> None:
-    with pytest.raises(ConfigError, match="not an address to post to"):
+    with pytest.raises(ConfigError, match="invalid webhook URL"):
         Receiver(url)
 
 

@@ -51,9 +51,9 @@ def test_a_role_that_there_is_not_is_told_with_those_there_are() -> None:
     [
         ([1, 2], [2, 1, 3], False, ""),
         ([1, 2], [2], False, "1 of 2 acknowledged writes are lost: 1"),
-        ([], [1], False, "nothing was acknowledged, so nothing is proven"),
+        ([], [1], False, "no writes were acknowledged, so data loss cannot be checked"),
         ([1], [1, 1], False, ""),
-        ([1], [1, 1], True, "1 values are there more than once: 1"),
+        ([1], [1, 1], True, "1 value appears more than once: 1"),
         (["00000000-0000-0000-0000-000000000001"], [uuid.UUID(int=1)], False, ""),
         ([("a", 1)], [("a", 1)], False, ""),
         ([("a", 1)], [("a", 2)], False, "1 of 1 acknowledged writes are lost: ('a', 1)"),
@@ -81,12 +81,12 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
     ("settings", "said"),
     [
         ({"nodes": 0}, "at least one node"),
-        ({"nodse": 3}, "is not a setting"),
+        ({"nodse": 3}, "unknown cluster setting"),
         ({"what": "patronia"}, "patroni"),
         ({"name": "Not A Name"}, "invalid lab name"),
-        ({"lab": "l", "nodes": 3}, "for a cluster that is already up"),
+        ({"lab": "l", "nodes": 3}, "for a cluster that is already running"),
         ({"dsn": "nonsense"}, "not a connection string"),
-        ({"dsn": "host=a password=secret"}, "contains a password"),
+        ({"dsn": "host=a password=secret"}, "must not contain a password"),
         ({"dsn": "host=a,b port=1,2,3"}, "lists 3 of port for 2 hosts"),
     ],
 )

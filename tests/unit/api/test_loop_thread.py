@@ -97,7 +97,7 @@ def test_waiting_for_itself_is_refused_instead_of_hanging(runner: LoopThread) ->
         call: Callable[[], None] = lambda: runner.run(inner())  # noqa: E731
         call()
 
-    with pytest.raises(HarnessError, match="wait for itself"):
+    with pytest.raises(HarnessError, match="from a callback in the cluster's own thread"):
         runner.run(outer())
 
 

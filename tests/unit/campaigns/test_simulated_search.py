@@ -201,8 +201,8 @@ def test_a_run_with_a_step_that_had_no_effect_shows_nothing() -> None:
         ("--simulate --strategy guided", "--strategy: guided does not go with --simulate"),
         ("--simulate --replay 7 --jobs 2", "--jobs: does not go with --replay"),
         ("--simulate --replay 7 --seed 2", "--seed: does not go with --replay SEED"),
-        ("--simulate --set duration=5s", "is not a setting of a cluster"),
-        ("--simulate --out /etc/passwd", "is not a folder"),
+        ("--simulate --set duration=5s", "unknown cluster setting"),
+        ("--simulate --out /etc/passwd", "is not a directory"),
         ("--simulate --system streaming", "streaming does not support simulation"),
     ],
 )

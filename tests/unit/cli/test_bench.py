@@ -18,7 +18,7 @@ def test_without_a_checkout_a_bench_is_refused_with_a_hint(
 ) -> None:
     monkeypatch.setattr(bench, "CHECKOUT", tmp_path)
     assert run(["bench", "idle"]) == 64
-    assert "not part of the installed package" in capsys.readouterr().err
+    assert "not included in the installed package" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("name", bench.BENCHES)

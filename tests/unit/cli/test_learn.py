@@ -25,4 +25,4 @@ def test_without_a_number_they_are_listed_and_a_wrong_one_is_refused() -> None:
     assert all(lesson["title"] in listed.out for lesson in lessons())
     refused = outlast("learn", "9")
     assert refused.code == 64
-    assert "lessons: 1 to 5" in refused.err
+    assert "a lesson from 1 to 5" in refused.err

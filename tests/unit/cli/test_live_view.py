@@ -58,11 +58,11 @@ async def test_a_run_shows_throughput_outage_and_faults(tmp_path: Path) -> None:
     journal.note(SimpleNamespace(folder=tmp_path), Injection("net_delay", ("n1",)))
     head, body, words = await watched.look()
     text = drawn(body)
-    assert head == "lab: patroni, profile fast, whole"
+    assert head == "lab: patroni, profile fast, healthy"
     assert "█ 100/s, 99 % within 12.0 ms; 500 ok" in text
-    assert "2.5 s without an ack, 4.0 s at most" in text
+    assert "no commits for 2.5 s (longest so far: 4.0 s)" in text
     assert "net_delay on n1" in text
-    assert words == "n1 primary running; power: load, NO ACK; faults: net_delay on n1"
+    assert words == "n1 primary running; power: load, NO COMMITS; faults: net_delay on n1"
 
 
 async def test_figures_alone_are_no_news(tmp_path: Path) -> None:
@@ -91,6 +91,6 @@ async def test_where_nothing_is_overwritten_there_is_one_line_a_change(
         )
         await watch(cluster, now_ns() - 1, show)  # type: ignore[arg-type]
     assert capsys.readouterr().out.splitlines() == [
-        "lab: patroni, profile fast, whole; n1 primary running",
+        "lab: patroni, profile fast, healthy; n1 primary running",
         "lab: patroni, profile fast, no primary; n1 standby [bold]x",
     ]

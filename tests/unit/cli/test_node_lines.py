@@ -29,7 +29,7 @@ STANDBY = NodeView(
 def test_a_standbys_lags_and_slot_are_told() -> None:
     rows = node_rows([PRIMARY, STANDBY, replace(STANDBY, name="n3", flush_lag_s=None, slot_active=False)])
     columns = dict(zip(rows[0], zip(*rows[1:], strict=True), strict=True))
-    assert columns["lag"] == ("", "8192 B", "8192 B")
+    assert columns["lag"] == ("", "8,192 B", "8,192 B")
     assert columns["write/flush/replay"] == ("", "0.4/1.2/1500.0 ms", "0.4/?/1500.0 ms")
     assert columns["slot"] == ("", "active", "inactive")
 

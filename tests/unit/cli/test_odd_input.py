@@ -104,7 +104,7 @@ def test_a_balancer_file_is_worked_on_where_it_cannot_be_remembered(
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
     (tmp_path / balancers.REMEMBERED).mkdir()
     assert run(["status", "--config", str(EXAMPLE)], balancers.balancers, "pgbalancer-cluster") == 1
-    assert "not up" in capsys.readouterr().out
+    assert "not running" in capsys.readouterr().out
     (tmp_path / balancers.REMEMBERED).rmdir()
     (tmp_path / balancers.REMEMBERED).write_text("[]")
     assert run(["status"], balancers.balancers, "pgbalancer-cluster") == USAGE

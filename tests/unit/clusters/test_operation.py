@@ -31,7 +31,7 @@ def test_when_the_first_primary_leaves_the_present_one_starts_as_primary() -> No
 
 def test_a_name_or_port_in_use_is_refused() -> None:
     spec = load_cluster("six-node")
-    with pytest.raises(ValueError, match="is taken"):
+    with pytest.raises(ValueError, match="is already in use"):
         with_node(spec, NodeSpec(name="pg-node-2"))
-    with pytest.raises(ValueError, match="is taken"):
+    with pytest.raises(ValueError, match="is already in use"):
         with_node(spec, NodeSpec(name="new", port=5432))

@@ -45,7 +45,7 @@ def test_an_unknown_name_lists_the_presets(name):
 
 
 def test_an_unknown_name_is_answered_with_the_closest_one():
-    with pytest.raises(ConfigError, match="there is no preset and no file called 'patrni'") as caught:
+    with pytest.raises(ConfigError, match="no preset or file named 'patrni'") as caught:
         load_cluster("patrni")
     assert str(caught.value.hint).startswith("did you mean 'patroni'? ")
     with pytest.raises(ConfigError, match="there is no drill") as caught:
@@ -119,17 +119,17 @@ def test_overrides_are_split_between_cluster_and_drill():
 @pytest.mark.parametrize(
     ("override", "key", "words"),
     [
-        ("sync", None, "must be key=value"),
-        ("=5", None, "must be key=value"),
-        ("a..b=5", None, "must be key=value"),
-        ("syn=on", "syn", "is not a setting"),
-        ("duration=5s", "duration", "is not a setting of a cluster"),
+        ("sync", None, "expected KEY=VALUE"),
+        ("=5", None, "expected KEY=VALUE"),
+        ("a..b=5", None, "expected KEY=VALUE"),
+        ("syn=on", "syn", "unknown setting"),
+        ("duration=5s", "duration", "unknown cluster setting"),
         ("sync=maybe", "sync", "must be one of"),
-        ("sync.x=1", "sync", "is the text 'on', so it has no x"),
-        ("nodes.0.name=x", "nodes", "is the number 3"),
+        ("sync.x=1", "sync", "cannot set x on the string 'on'"),
+        ("nodes.0.name=x", "nodes", "cannot set 0 on the number 3"),
         ("postgresql.parameters.work_mem.x=1", "postgresql.parameters.work_mem.x", "must be text"),
         ("sync=[a", None, "expected ',' or ']'"),
-        ("sync=!!str on", None, "tags are not used"),
+        ("sync=!!str on", None, "YAML tags are not supported"),
     ],
 )
 def test_a_bad_override_is_named_as_it_was_given(override, key, words):
@@ -142,5 +142,5 @@ def test_a_bad_override_is_named_as_it_was_given(override, key, words):
 
 
 def test_an_index_past_a_lists_end_is_refused():
-    with pytest.raises(ConfigError, match="is a list of 6; 6 is not an index of it"):
+    with pytest.raises(ConfigError, match="invalid index 6 for a list of length 6"):
         load_cluster("six-node", ["nodes.6.priority=1"])

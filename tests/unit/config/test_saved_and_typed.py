@@ -42,7 +42,7 @@ def test_a_comment_may_be_in_a_legacy_code_page(tmp_path):
 
 @pytest.mark.parametrize("value", ["é", "'a # é'", '"a \\" # é"', "a#é", "é # é", "|\n  # é"])
 def test_a_value_in_a_legacy_code_page_is_refused(tmp_path, value):
-    with pytest.raises(ConfigError, match=r"file\.yaml:2: is not UTF-8 text"):
+    with pytest.raises(ConfigError, match=r"file\.yaml:2: not valid UTF-8"):
         read_document(saved(tmp_path, f"a: 1\nb: {value}\n".encode("cp1252")))
 
 
@@ -88,7 +88,7 @@ def test_limits_are_read_as_typed(tmp_path):
 def test_a_percentage_without_its_sign_is_refused_with_the_fix(tmp_path):
     with pytest.raises(ConfigError) as caught:
         load_drill(saved(tmp_path, "checks: {availability: 99.9}\n"))
-    assert caught.value.hint == "for a percentage write 99.9%"
+    assert caught.value.hint == "if you mean a percentage, write 99.9%"
 
 
 @pytest.mark.parametrize(
@@ -130,7 +130,7 @@ def test_a_faults_parameter_is_converted_to_its_own_unit(default, unit, written,
         ("a:\n\tb: 2\n", ".yaml", "not tabs"),
         ("a = \u201cb\u201d\n", ".toml", "straight quotes"),
         ('{"a": 1,\n}', ".json", "remove the comma"),
-        ('// note\n{"a": 1}', ".json", "no comments"),
+        ('// note\n{"a": 1}', ".json", "does not allow comments"),
     ],
 )
 def test_what_pasting_leaves_behind_is_refused_with_the_fix(text, suffix, fix):
@@ -147,7 +147,7 @@ def test_merged_keys_yield_to_own_keys_and_earlier_parents_and_keep_their_lines(
 
 
 def test_a_merge_of_anything_but_mappings_is_refused():
-    with pytest.raises(ConfigError, match="f:2: << merges a mapping"):
+    with pytest.raises(ConfigError, match="f:2: << requires a mapping"):
         parse_document("a:\n  <<: defaults\n", file="f")
 
 
@@ -168,7 +168,7 @@ def test_merges_cannot_unfold_beyond_the_limit():
     ],
 )
 def test_an_unfilled_template_is_named_with_its_line(tmp_path, line):
-    with pytest.raises(ConfigError, match=r"file\.yaml:2: .*is an unfilled template") as caught:
+    with pytest.raises(ConfigError, match=r"file\.yaml:2: .*is an unrendered template") as caught:
         load_cluster(saved(tmp_path, f"system: patroni\n{line}\n"))
     assert "rendered file" in str(caught.value.hint)
 
@@ -177,7 +177,7 @@ def test_a_source_whose_lines_depend_on_a_template_is_refused(tmp_path):
     file = saved(
         tmp_path, "listen pg\n{% for h in hosts %}\n  server a a:5432\n{% endfor %}\n", "haproxy.cfg"
     )
-    with pytest.raises(ConfigError, match=r"haproxy\.cfg:2: .*is an unfilled template"):
+    with pytest.raises(ConfigError, match=r"haproxy\.cfg:2: .*is an unrendered template"):
         Source.read(str(file))
 
 

@@ -17,19 +17,19 @@ def test_a_link_is_read_with_its_units_and_stored_without_loss():
 @pytest.mark.parametrize(
     ("setting", "words"),
     [
-        ("zones.a=[pg-node-9]", "no member is called 'pg-node-9'"),
+        ("zones.a=[pg-node-9]", "unknown member 'pg-node-9'"),
         ("zones.b=[pg-node-1]", "already in zone a"),
         ("zones.a=pg-node-1", "must be a list"),
         ("zones.a=[]", "at least one member"),
         ("zones={a: [pg-node-1], a-a: [pg-node-2]}", "the same name"),
-        ("links.a-x={}", "does not name two zones"),
+        ("links.a-x={}", "is not a pair of zones"),
         ("links.b-a={}", "is the same link"),
-        ("links.a-b.delay=20", "200ms at most"),
+        ("links.a-b.delay=20", "at most 200ms"),
         ("links.a-b.loss=0.1", "such as 0.1%"),
         ("links.a-b.loss=100%", "below 100"),
         ("links.a-b.rate=fast", "such as 100mbit"),
-        ("links.a-b.latency=1ms", "is not a setting"),
-        ("prefer_zone=x", "no node is in a zone called 'x'"),
+        ("links.a-b.latency=1ms", "unknown setting"),
+        ("prefer_zone=x", "zone 'x' does not exist or has no nodes"),
     ],
 )
 def test_a_mistake_is_refused_with_its_reason(setting, words):

@@ -54,10 +54,10 @@ def test_a_stored_drill_keeps_its_timeouts(timeouts: str) -> None:
     ("workload", "timeouts", "message"),
     [
         ("append", "5s", "must be none or"),
-        ("append", "{qeury: 1s}", "not a timeout"),
+        ("append", "{qeury: 1s}", "unknown client timeout"),
         ("append", "{query: -1}", "from 10ms"),
         ("append", "{query: true}", "from 10ms"),
-        ("append", "{keepalives_idle: 500ms}", "whole seconds"),
+        ("append", "{keepalives_idle: 500ms}", "a whole number of seconds"),
         ("append", "{keepalives_count: 2s}", "from 1 to 127"),
         ("drivers", "none", "own timeouts are under test"),
         ("kv", "{query: 1s}", "does not use libpq"),

@@ -45,7 +45,7 @@ def test_a_drill_turns_actions_off_all_or_by_name(overrides: list[str], off: tup
 @pytest.mark.parametrize(
     ("override", "message"),
     [
-        ("operator.atach=off", "no operator action atach"),
+        ("operator.atach=off", "unknown operator action atach"),
         ("operator.attach=3", "must be on or off"),
         ("operator=[attach]", "must be on, off or a mapping"),
     ],

@@ -53,7 +53,7 @@ async def test_an_unknown_manager_is_refused_until_it_is_named() -> None:
     [
         (["own.yaml"], "own.yaml:2: synk"),
         (["patroni", "own.yaml"], "the preset patroni describes a whole cluster"),
-        (["patronni"], "there is no preset and no file"),
+        (["patronni"], "no preset or file named"),
         (["drill.yaml"], "is a drill"),
         (["empty"], "has no configuration file"),
     ],

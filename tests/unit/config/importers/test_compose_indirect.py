@@ -90,19 +90,19 @@ def test_a_marked_name_is_a_template_and_a_mounted_one_gives_its_other_settings(
     files = {"p.yml": f"{PATRONI_YML}restapi:\n  listen: {mark}HostIP{mark}:8008\n"}
     found = project(tmp_path, pair("{image: patroni, volumes: [./p.yml:/etc/patroni.yml]}"), files)
     assert found.spec.sync == "on"
-    with pytest.raises(ConfigError, match=f"p.yml:8: {mark}…{mark} is an unfilled template"):
+    with pytest.raises(ConfigError, match=f"p.yml:8: {mark}…{mark} is an unrendered template"):
         import_files([str(tmp_path / "p.yml")], Machine())
 
 
 def test_a_plain_stateful_set_is_refused_as_one(tmp_path: Path) -> None:
     (tmp_path / "k.yml").write_text("kind: Service\n---\nkind: StatefulSet\nspec: {replicas: 3}\n")
-    with pytest.raises(ConfigError, match=r"k\.yml:3: is a plain Kubernetes StatefulSet"):
+    with pytest.raises(ConfigError, match=r"k\.yml:3: cannot import a plain Kubernetes StatefulSet"):
         import_files([str(tmp_path / "k.yml")], Machine())
 
 
 def test_a_terraform_template_is_named_as_one(tmp_path: Path) -> None:
     (tmp_path / "p.yml").write_text(f"{PATRONI_YML}%{{ if strict ~}}\n")
-    with pytest.raises(ConfigError, match=r"p\.yml:7: .*is an unfilled template"):
+    with pytest.raises(ConfigError, match=r"p\.yml:7: .*is an unrendered template"):
         import_files([str(tmp_path / "p.yml")], Machine())
 
 

@@ -148,7 +148,7 @@ def test_an_import_that_understood_nothing_fails(run) -> None:
         ({"cluster": "other"}, "no cluster of that name"),
         ({"nodes": 2, "settings": ("nodes=3",)}, "contradicts --nodes 2"),
         ({"settings": ("sync=sometimes",)}, "--set sync=sometimes"),
-        ({"settings": ("duration=3s",)}, "not a setting of a cluster"),
+        ({"settings": ("duration=3s",)}, "unknown cluster setting"),
     ],
 )
 def test_an_option_that_cannot_be_honoured_is_refused(run, options: dict[str, Any], message: str) -> None:

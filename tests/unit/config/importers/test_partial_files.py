@@ -130,7 +130,7 @@ def test_a_computed_parameter_is_reported_only_if_it_may_change_a_failover(
     )
     (tmp_path / "inventory").write_text(INVENTORY)
     found = import_files([str(tmp_path / "inventory"), *[str(variables)] * is_named], Machine())
-    assert ("unfilled template" in warnings(found)) == matters
+    assert ("unrendered template" in warnings(found)) == matters
 
 
 @pytest.mark.parametrize("has_script", [True, False])

@@ -1,4 +1,4 @@
-"""An unfilled template in an imported file is refused or warned of, unless its value is not needed."""
+"""An unrendered template in an imported file is refused or warned of, unless its value is not needed."""
 
 from pathlib import Path
 
@@ -17,7 +17,7 @@ def pgpool_conf(folder: Path, more: str) -> Path:
 
 @pytest.mark.parametrize("line", ["backend_port1 = {{ port }}", "load_balance_mode = '<%= @balance %>'"])
 def test_a_needed_value_that_is_a_template_is_refused_with_its_line(tmp_path, line):
-    with pytest.raises(ConfigError, match=r"pgpool\.conf:3: .*is an unfilled template"):
+    with pytest.raises(ConfigError, match=r"pgpool\.conf:3: .*is an unrendered template"):
         imported(pgpool_conf(tmp_path, f"{line}\n"))
 
 
