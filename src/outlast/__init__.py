@@ -1,12 +1,12 @@
-"""Proves that a database cluster survives.
+"""Tests whether a high-availability database cluster survives failures.
 
     with outlast.cluster("patroni", nodes=3, sync="on") as c:
         ...
 
     outlast.check("history.edn", model="register").verdict
 
-What this package offers to Python programs is in ``outlast.api`` and, for histories, in ``outlast.checkers.offline``.
-It is imported when it is first asked for, so that ``import outlast`` costs next to nothing.
+The Python API is defined in ``outlast.api`` and, for histories, in ``outlast.checkers.offline``. Each name is imported
+on first use, so ``import outlast`` is fast.
 """
 
 import sys

@@ -1,15 +1,15 @@
 """The error tree.
 
-    OutlastError               everything a person may see; carries a hint
-    ├── ConfigError             what a person wrote is wrong: names file, key and line   (exit 64)
+    OutlastError               any error that a user may see; carries a hint
+    ├── ConfigError             invalid input; names the file, the key and the line      (exit 64)
     ├── UnavailableError        this machine, kernel, user or system cannot do that     (exit 64)
     ├── HistoryError            a stored history cannot be read                         (exit 64)
-    ├── ClusterError            a cluster did not do what it must (start, elect, stop)  (exit 1)
-    │   └── StalledError        it began to, and did not finish                         (exit 1)
+    ├── ClusterError            a cluster failed to start, elect a primary or stop      (exit 1)
+    │   └── StalledError        an operation began but never ended                      (exit 1)
     ├── FaultError              a fault had no effect, or could not be healed           (exit 2)
     ├── AbortedError            a run passed a safety limit and was stopped             (exit 2)
-    ├── HostError               the lab or one of its hosts failed us                   (exit 70)
-    └── HarnessError            our own fault                                           (exit 70)
+    ├── HostError               the lab or one of its hosts failed                      (exit 70)
+    └── HarnessError            an internal error                                       (exit 70)
 
 A database that misbehaves under a fault is a finding, never an exception.
 """
@@ -18,9 +18,11 @@ from __future__ import annotations
 
 
 class OutlastError(Exception):
-    """Something that stopped the command, said for a person.
+    """An error that is shown to the user.
 
-    message: what happened and where. hint: what to do about it, or None.
+    Attributes:
+        message: What happened and where.
+        hint: What to do about it, or None.
     """
 
     exit_code = 70
@@ -32,9 +34,12 @@ class OutlastError(Exception):
 
 
 class ConfigError(OutlastError):
-    """What a person wrote is wrong.
+    """A file, option or argument is invalid.
 
-    file: the path as it was given, or None. key: dotted path of the key, or None. line: 1-based, or None.
+    Attributes:
+        file: The path as the user specified it, or None.
+        key: The dotted path of the key, or None.
+        line: The line number, starting at 1, or None.
     """
 
     exit_code = 64
@@ -60,9 +65,11 @@ class ConfigError(OutlastError):
 
 
 class UnavailableError(OutlastError):
-    """This machine, kernel, user or system cannot do what was asked.
+    """This machine, kernel, user or system does not support the requested action.
 
-    is_skippable: whether a suite may skip the test. An accident, such as an expired token, makes it invalid instead.
+    Attributes:
+        is_skippable: Whether a suite may skip the test. It is False for an accident, such as an expired token, which
+            makes the test invalid instead.
     """
 
     exit_code = 64
@@ -78,7 +85,7 @@ class UnsuitableError(ConfigError, UnavailableError):
 
 
 class HistoryError(OutlastError):
-    """A history cannot be read or makes no sense. line: 1-based line in its file, or None."""
+    """A history is unreadable or invalid. ``line`` is the line number in its file, or None."""
 
     exit_code = 64
 
@@ -94,7 +101,7 @@ class HistoryError(OutlastError):
 
 
 class ClusterError(OutlastError):
-    """A cluster did not do what it must: start, elect, replicate, stop."""
+    """A cluster failed to start, elect a primary, replicate or stop."""
 
     exit_code = 1
 
@@ -104,27 +111,29 @@ class StalledError(ClusterError):
 
 
 class TooBusyError(ClusterError):
-    """A cluster did not do what it must while this machine was too busy to tell whose fault it was."""
+    """A cluster operation failed while this machine was overloaded, so the cause is uncertain."""
 
     exit_code = 2
 
 
 class FaultError(OutlastError):
-    """A fault did not take effect, so that what follows proves nothing, or could not be healed."""
+    """A fault did not take effect, or could not be healed."""
 
     exit_code = 2
 
 
 class AbortedError(OutlastError):
-    """A run passed a safety limit of an attached cluster, and was stopped and healed."""
+    """A run exceeded a safety limit of an attached cluster, so it was stopped and its faults were healed."""
 
     exit_code = 2
 
 
 class HostError(OutlastError):
-    """The lab or one of its hosts failed us.
+    """The lab or one of its hosts failed.
 
-    kind: the class of the error where it happened, when that was another process; errno: the system's number for it.
+    Attributes:
+        kind: The class of the original error, if it was raised in another process.
+        errno: The operating system's error number.
     """
 
     def __init__(
@@ -136,4 +145,4 @@ class HostError(OutlastError):
 
 
 class HarnessError(OutlastError):
-    """Our own fault."""
+    """An internal error in Outlast."""

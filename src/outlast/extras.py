@@ -1,7 +1,7 @@
 """Optional parts: the packages that each needs, and the command that brings them.
 
 Installing Outlast brings what drills on PostgreSQL need and nothing that only some of its parts use
-(docs/adr/what-an-install-brings.md). A part that needs more says so here, before it imports or starts anything.
+(docs/contributing/design-notes.md). A part that needs more says so here, before it imports or starts anything.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The pytest plugin: the fixture ``ha_cluster``, a real cluster that a test may break.
 
 Loaded by every pytest run in an environment that has outlast, so it imports nothing of the house until a test asks for
-a cluster. docs/testing-your-application.md shows its use.
+a cluster. See docs/guides/test-your-application.md.
 """
 
 from __future__ import annotations
@@ -181,10 +181,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 @pytest.fixture(scope=lambda fixture_name, config: _scope(config))
 def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """A real cluster, whole, for this test, module or session; see the marker ha_cluster.
+    """A real, healthy cluster for this test, module or session. Configure it with the ha_cluster marker.
 
-    It has ``dsn(role)``, ``primary``, ``standbys``, ``inject(fault, on=…)``, ``switchover()``, ``wait_until(…)``,
-    ``history()``, ``assert_no_lost_writes(…)`` and more: outlast.api.
+    It provides ``dsn(role)``, ``primary``, ``standbys``, ``inject(fault, on=…)``, ``switchover()``, ``wait_until(…)``,
+    ``history()``, ``assert_no_lost_writes(…)`` and more; see outlast.api.
     """
     from outlast.errors import OutlastError, UnavailableError
 
@@ -215,7 +215,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     if isinstance(cluster, OwnCluster):
         _SHOWN[item] = (len(cluster.injected), len(cluster.recordings))
         try:
-            cluster.wait_until("whole")
+            cluster.wait_until("healthy")
         except OutlastError as error:
             pytest.fail(
                 f"the cluster is not healthy at the start of the test: {_words(error)}", pytrace=False

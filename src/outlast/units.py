@@ -74,7 +74,7 @@ def _duration_advice(text: str) -> str:
     if re.search(r"\d,\d", text):
         return "use a decimal point and no thousands separator, as in 1.5s or 1500ms"
     if re.search(r"\d\s*M$", text):
-        return "M is ambiguous; use m for minutes"
+        return "M may mean months; use m for minutes"
     return "write 5s, 150ms, 2m, 1m30s or a number of seconds"
 
 

@@ -1,7 +1,7 @@
 """Clusters for Python programs and tests: ``with outlast.cluster("patroni") as c``.
 
-Plain functions and context managers over the asynchronous parts of the house, which run in a thread of their own
-(``loop_thread``); there is no second implementation of anything. docs/testing-your-application.md shows its use.
+These are synchronous wrappers around Outlast's asynchronous code, which runs in a background thread
+(``loop_thread``). See docs/guides/test-your-application.md.
 """
 
 from outlast.api.base import ClusterHandle as Cluster

@@ -31,19 +31,19 @@ def assess(
     seed: int | None = None,
     **settings: object,
 ) -> Assessment:
-    """Find what breaks a cluster, prove it on real labs, and verify a fix, as ``outlast assess`` does.
+    """Find a cluster's weaknesses, reproduce them in labs, and verify a fix, as ``outlast assess`` does.
 
     Ctrl-C removes the labs and stores the findings so far, which ``outlast report`` shows. Progress is logged at the
     level INFO to the logger ``outlast.assess``.
 
     Args:
         sources: Your configuration files, a cluster file, a preset, or an attached cluster.
-        rto: The longest outage that you accept, such as ``"30s"``. By default, what the manager's timeouts allow.
+        rto: The longest outage that you accept, such as ``"30s"``. The default follows from the timeouts.
         rpo: The data loss that you accept: a number of writes, or a time such as ``"5s"``. By default none.
-        budget: The time to spend.
+        budget: The maximum time to spend.
         simulate: Whether a simulation proposes further drills.
-        seed: Repeats the choices of an earlier assessment.
-        settings: Keys of the cluster to override, such as ``nodes=3`` or ``sync="on"``.
+        seed: A seed that repeats the random choices of an earlier assessment.
+        settings: Cluster settings to override, such as ``nodes=3`` or ``sync="on"``.
 
     Raises:
         ConfigError: A source or an argument is invalid, or the budget is too short for any failure.

@@ -1,4 +1,4 @@
-"""An attached cluster for a test: it is broken, moved and loaded as far as its file allows."""
+"""An attached cluster for tests. Faults, switchovers and workloads are allowed only if its file permits them."""
 
 from __future__ import annotations
 
@@ -25,9 +25,10 @@ from outlast.systems.wait import wait_until_ready
 
 
 class AttachedHandle(OwnCluster):
-    """The cluster of a file that ``outlast attach`` wrote, which stays attached, or of a URL, which does not.
+    """An existing cluster, from a file written by ``outlast attach`` or from a URL.
 
-    allow: what may be done beyond what the file allows. Raises ConfigError.
+    A cluster from a file stays attached after the ``with`` block; a cluster from a URL is detached. ``allow`` grants
+    permissions in addition to those in the file. Raises ConfigError.
     """
 
     def __init__(self, file: str | Path, limits: Limits, allow: Sequence[str] = ()) -> None:
@@ -38,7 +39,7 @@ class AttachedHandle(OwnCluster):
 
     @property
     def endpoints(self) -> ConnectionInfo:
-        """Where its servers are, for the user that the file names. On Kubernetes the primary is its Service."""
+        """The addresses of the servers, for the user named in the file. On Kubernetes, the primary is a Service."""
         running = self._running
         if isinstance(running, AttachedCluster):
             attached, reached = running.attached, running.reached()

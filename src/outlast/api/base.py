@@ -1,4 +1,4 @@
-"""What can be asked of any cluster, whoever made it: who is what, how to reach it, what it holds."""
+"""The methods that every cluster has: roles, connection strings, waits and assertions."""
 
 from __future__ import annotations
 
@@ -19,13 +19,18 @@ from outlast.systems.base import ClusterView, NodeView, Role
 T = TypeVar("T")
 
 POLL_S: Final = 0.1
-STATES: Final = ("whole", "writable", "failed-over")
+STATES: Final = ("healthy", "writable", "failed-over")
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """How long is waited and what is too much. ready_s: for a whole cluster; failover_s: for a new primary, None
-    for what the system's own settings promise; lag_s: of a standby's replay."""
+    """Timeouts and thresholds for a cluster's waits and assertions.
+
+    Attributes:
+        ready_s: The maximum time to wait for a healthy cluster, in seconds.
+        failover_s: The maximum time to wait for a new primary. None derives it from the cluster's timeouts.
+        lag_s: The maximum replay lag that ``assert_lag`` accepts.
+    """
 
     ready_s: float = 120.0
     failover_s: float | None = None
@@ -33,7 +38,10 @@ class Limits:
 
 
 class ClusterHandle(ABC):
-    """A cluster that is up. Every call is synchronous and bounded; none is meant for an event loop's thread."""
+    """A running cluster.
+
+    Every method is synchronous and has a timeout. Do not call these methods from a thread that runs an event loop.
+    """
 
     def __init__(self, runner: LoopThread, name: str, limits: Limits) -> None:
         self._runner = runner
@@ -52,27 +60,27 @@ class ClusterHandle(ABC):
     @property
     @abstractmethod
     def endpoints(self) -> ConnectionInfo:
-        """Where its servers are, for a program outside."""
+        """The addresses at which a program outside the lab can reach the servers."""
 
     @property
     @abstractmethod
     def failover_timeout_s(self) -> float:
-        """How long a new primary is waited for."""
+        """The maximum time to wait for a new primary, in seconds."""
 
     # who is what
 
     def view(self) -> ClusterView:
-        """Return what the cluster shows now: ready, primary, nodes, and what is missing, in words."""
+        """Return the cluster's current state: whether it is healthy and why not, its primary and its nodes."""
         return self._runner.run(self._view())
 
     @property
     def nodes(self) -> tuple[NodeView, ...]:
-        """All members as they are now: name, role, state, timeline, lag, published port."""
+        """The current name, role, state, timeline, lag and published port of each member."""
         return self.view().nodes
 
     @property
     def primary(self) -> str:
-        """The name of the node that takes writes now. Raises ClusterError while there is none."""
+        """The name of the current primary. Raises ClusterError if no node accepts writes."""
         view = self.view()
         if view.primary is None:
             raise ClusterError(f"no node of {self.name} is accepting writes", hint='wait_until("writable")')
@@ -80,9 +88,9 @@ class ClusterHandle(ABC):
 
     @property
     def standbys(self) -> tuple[str, ...]:
-        """The names of the standbys, read-only nodes among them, whether or not they answer.
+        """The names of all standbys, including read-only and unreachable ones.
 
-        First those that commits wait for: with synchronous replication a switchover may go to no others.
+        Synchronous standbys come first, because they may be the only valid targets of a switchover.
         """
         followers = [node for node in self.nodes if node.role in (Role.STANDBY, Role.READ_ONLY)]
         return tuple(
@@ -92,50 +100,61 @@ class ClusterHandle(ABC):
     # how to reach it
 
     def dsn(self, role: str = "primary", **parameters: str | int) -> str:
-        """Return libpq's connection string for ``primary``, ``standby``, ``any`` or a node's name.
+        """Return a libpq connection string.
 
-        It names all servers and the session attributes to look for, so that a client finds the primary by itself; it
-        bounds each attempt (``connect_timeout``, 2 s) and dead connections (``tcp_user_timeout``, 5 s), and names a
-        passfile instead of a password. parameters: further ones of libpq, or others than these.
+        The string lists all servers and sets ``target_session_attrs``, so that the client finds the right server by
+        itself. It sets ``connect_timeout`` to 2 s and ``tcp_user_timeout`` to 5 s, and refers to a password file
+        instead of containing a password.
+
+        Args:
+            role: ``primary``, ``standby``, ``any`` or the name of a node.
+            parameters: libpq parameters to add or override.
         """
         return self.endpoints.dsn(role, **parameters)
 
     def url(self, role: str = "primary", scheme: str = "postgresql+psycopg", **parameters: str | int) -> str:
-        """Return the same as a URL for ``sqlalchemy.create_engine``."""
+        """Return the connection string as a URL for ``sqlalchemy.create_engine``."""
         return self.endpoints.url(role, scheme, **parameters)
 
     def asyncpg(self, role: str = "primary") -> dict[str, object]:
-        """Return the arguments for ``asyncpg.connect`` and ``asyncpg.create_pool``, which do not read libpq's."""
+        """Return the keyword arguments for ``asyncpg.connect`` and ``asyncpg.create_pool``."""
         return self.endpoints.asyncpg(role)
 
     # waiting
 
     def wait_until(self, what: str | Callable[[], T], timeout_s: float | None = None) -> T | str:
-        """Wait for a state, or until a callable returns something true, which is returned.
+        """Wait until the cluster reaches a state, or until a callable returns a true value.
 
-        what: ``whole`` (every node is where it belongs), ``writable`` (some node takes writes; its name is returned),
-        ``failed-over`` (a node that was not primary when the last fault was injected takes writes), or a callable, in
-        which errors of a database driver mean "not yet". timeout_s: default from the limits.
+        Args:
+            what: ``healthy`` (every node is up and in its expected role; ``whole`` is an alias), ``writable`` (a
+                node accepts writes), ``failed-over`` (a new primary accepts writes since the last fault), or a
+                callable. If the callable raises a database driver's error, it is called again.
+            timeout_s: The maximum time to wait. The default comes from the cluster's ``Limits``.
 
-        Raises ClusterError that says what was last seen.
+        Returns:
+            The name of the primary, or the value that the callable returned.
+
+        Raises:
+            ClusterError: The wait timed out. The message includes the last observed state.
         """
         if callable(what):
             return self._wait_for(what, getattr(what, "__name__", "a condition"), timeout_s)
+        asked, what = what, "healthy" if what == "whole" else what
         if what not in STATES:
             raise ConfigError(
                 f"unknown condition {what!r}", hint=f"pass a callable or one of: {', '.join(STATES)}"
             )
-        limit = self.limits.ready_s if what == "whole" else self.failover_timeout_s
+        limit = self.limits.ready_s if what == "healthy" else self.failover_timeout_s
         old = self._before_fault if what == "failed-over" else None
         if what == "failed-over" and old is None:
             raise ConfigError("cannot wait for a failover, because no fault has been injected")
 
         def reached() -> str:
             view = self.view()
-            if what == "whole":
+            if what == "healthy":
                 if not view.ready:
                     raise ClusterError(view.missing)
-                return view.primary or what
+                return view.primary or asked
             if view.primary is None or view.primary == old:
                 raise ClusterError(f"{view.primary or 'no node'} is accepting writes")
             return view.primary
@@ -169,17 +188,25 @@ class ClusterHandle(ABC):
         query: str | None = None,
         exactly_once: bool = False,
     ) -> None:
-        """Fail (AssertionError, naming values) unless every acknowledged write is on the surviving primary.
+        """Assert that every committed write is on the current primary.
 
-        acknowledged: what the application was told is committed, as values of ``column`` of ``table`` (``schema.table``
-        too) or of the rows of ``query``. exactly_once: fail also for a value that is there twice, as a careless retry
-        leaves it. Waits for a whole cluster first, so heal before. O(n) in acknowledged and in rows.
+        This waits for a healthy cluster first, so heal any faults before you call it.
+
+        Args:
+            acknowledged: The values that your application committed successfully.
+            table: The table that holds those values, optionally with its schema.
+            column: The column that holds those values.
+            query: A query that returns the stored values, instead of ``table`` and ``column``.
+            exactly_once: Also fail if a value is stored twice, for example after an unsafe retry.
+
+        Raises:
+            AssertionError: Values are missing or duplicated. The message lists them.
         """
         if acknowledged is None:
             raise ConfigError("pass the values that your application committed")
         wanted = values_query(query, table, column)
         values = list(acknowledged)
-        self.wait_until("whole")
+        self.wait_until("healthy")
 
         async def held() -> list[Any]:
             async with await self._connect() as connection:
@@ -190,11 +217,11 @@ class ClusterHandle(ABC):
             raise AssertionError(wrong)
 
     def lag_s(self) -> float:
-        """Return the longest replay lag that the primary reports of a standby, in seconds; 0.0 when none lags."""
+        """Return the highest replay lag of any standby in seconds, as reported by the primary, or 0.0 if none lags."""
         return max((node.replay_lag_s or 0.0 for node in self.nodes), default=0.0)
 
     def assert_lag(self, limit_s: float | None = None) -> None:
-        """Fail (AssertionError) when a standby lags by more than limit_s, by default the limits' lag_s."""
+        """Assert that no standby lags by more than ``limit_s`` seconds. The default is ``Limits.lag_s``."""
         limit = self.limits.lag_s if limit_s is None else limit_s
         late = {node.name: node.replay_lag_s for node in self.nodes if (node.replay_lag_s or 0.0) > limit}
         if late:

@@ -1,4 +1,4 @@
-"""How a program outside the lab finds a role: through published ports, in the words of its driver."""
+"""Builds connection strings and driver arguments for programs outside the lab."""
 
 from __future__ import annotations
 
@@ -22,10 +22,13 @@ ATTRIBUTES: Final[Mapping[str, str]] = {
 
 @dataclass(frozen=True, slots=True)
 class ConnectionInfo:
-    """Servers by name, in the order in which a client tries them. passfile: None where libpq's own is meant.
+    """The servers of a cluster by name, in the order in which a client tries them.
 
-    others: further parameters of libpq, as you gave them. primary: an address that always leads to the primary,
-    such as a Service's; None where clients try each server.
+    Attributes:
+        passfile: The password file, or None for libpq's default.
+        others: Additional libpq parameters, as you specified them.
+        primary: An address that always routes to the primary, such as a Kubernetes Service. None if clients must try
+            each server.
     """
 
     servers: Mapping[str, tuple[str, int]]
@@ -36,7 +39,7 @@ class ConnectionInfo:
     primary: tuple[str, int] | None = None
 
     def of(self, role: str) -> tuple[Sequence[tuple[str, int]], str]:
-        """Return the servers to try for a role, or a node's own, and the session attributes to ask for."""
+        """Return the servers to try for a role or a node, and the value of ``target_session_attrs``."""
         if role in self.servers:
             return [self.servers[role]], "any"
         if role not in ATTRIBUTES:
@@ -47,14 +50,14 @@ class ConnectionInfo:
         return list(self.servers.values()), ATTRIBUTES[role]
 
     def dsn(self, role: str, **parameters: str | int) -> str:
-        """Return libpq's connection string; parameters are added to it or replace what it has."""
+        """Return a libpq connection string, with ``parameters`` added or overridden."""
         hosts, attributes = self.of(role)
         own: dict[str, str | int] = {"passfile": self.passfile} if self.passfile else {}
         text = multi_host_dsn(hosts, self.database, self.user, attributes)
         return make_conninfo(text, **{**(self.others or {}), **own, **parameters})
 
     def url(self, role: str, scheme: str = "postgresql+psycopg", **parameters: str | int) -> str:
-        """Return the same as a URL, as SQLAlchemy reads it: servers are ``host=HOST:PORT`` parameters."""
+        """Return a SQLAlchemy URL, with one ``host=HOST:PORT`` parameter for each server."""
         hosts, _ = self.of(role)
         rest = {
             key: str(value)

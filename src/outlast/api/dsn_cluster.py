@@ -1,4 +1,4 @@
-"""A PostgreSQL cluster that somebody else runs: it can be asked, and nothing is broken in it."""
+"""An existing PostgreSQL cluster that can be queried, but not given faults."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _OWN = ("host", "hostaddr", "port", "dbname", "user", "passfile", "target_sessio
 
 
 class DsnCluster(ClusterHandle):
-    """A cluster behind a libpq connection string, which may name several hosts and holds no password."""
+    """A cluster specified by a libpq connection string, which may list several hosts but no password."""
 
     def __init__(self, dsn: str, limits: Limits) -> None:
         super().__init__(LoopThread(), "the cluster", limits)
@@ -65,12 +65,12 @@ class DsnCluster(ClusterHandle):
 
     @property
     def endpoints(self) -> ConnectionInfo:
-        """Where its servers are."""
+        """The addresses of the servers."""
         return self._endpoints
 
     @property
     def failover_timeout_s(self) -> float:
-        """How long a new primary is waited for; nothing is known of whoever manages it."""
+        """The maximum time to wait for a new primary. The cluster manager's timeouts are not known."""
         return self.limits.failover_s or FAILOVER_S
 
     async def _view(self) -> ClusterView:

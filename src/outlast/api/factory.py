@@ -1,4 +1,4 @@
-"""The way in: ``cluster("patroni", nodes=3)``."""
+"""The entry point of the API: ``cluster("patroni", nodes=3)``."""
 
 from __future__ import annotations
 
@@ -34,18 +34,26 @@ def cluster(
     limits: Limits | None = None,
     **settings: object,
 ) -> OwnCluster | DsnCluster:
-    """Return a cluster as a context manager: it is there inside the ``with`` block.
+    """Return a cluster as a context manager. It runs for the duration of the ``with`` block.
 
-    what: a preset (``patroni``, ``pg_auto_failover``, …) or a cluster file. settings: any key of one (``nodes=3``,
-    ``sync="on"``, ``profile="fast"``, …: ``outlast ls settings``). route: add the balancer or pooler that it leads
-    through. name: of the lab; unique without. keep: leave the lab up afterwards.
-    lab: no new cluster, but that of a lab that is up; it is left up. dsn: no lab at all, but a PostgreSQL cluster of
-    somebody's, at which is only looked.
-    fast_forward=True: when a fault powers a node off, skip the wait until the manager
-    detects it; other faults take their real time.
+    A new lab is removed when the block ends, or at the latest when the process exits for any reason.
 
-    A lab ends with the block and, at the latest, with the process, however that ends. Raises ConfigError for settings
-    that make no sense, at once; entering raises UnavailableError where no lab can be made, and ClusterError.
+    Args:
+        what: A preset, such as ``patroni`` or ``pg_auto_failover``, or the path of a cluster file.
+        lab: Use this running lab instead of starting a new cluster. The lab is left running.
+        dsn: Use an existing PostgreSQL cluster instead of a lab. No faults can be injected into it.
+        name: The name of the new lab. By default, a unique name is generated.
+        route: A route, such as ``haproxy``, whose load balancer or pooler is added to the cluster.
+        keep: Leave the lab running afterwards.
+        limits: Timeouts and thresholds for waits and assertions.
+        settings: Cluster settings such as ``nodes=3``, ``sync="on"`` or ``profile="fast"``; see ``outlast ls
+            settings``. With ``fast_forward=True``, the time that it takes to detect a powered-off node is skipped.
+            Other faults still run in real time.
+
+    Raises:
+        ConfigError: A setting is invalid. This is raised immediately.
+        UnavailableError: This machine cannot run the lab. This is raised on entering the block.
+        ClusterError: The cluster failed to start. This is raised on entering the block.
     """
     limits = limits or Limits()
     fast_forward = _is_on(settings.pop(FAST_FORWARD, False))
@@ -77,9 +85,16 @@ def _is_on(fast_forward: object) -> bool:
 
 
 def attached(file: str | Path, *, limits: Limits | None = None, allow: Sequence[str] = ()) -> OwnCluster:
-    """Return the cluster of a file that ``outlast attach`` wrote, or of a ``k8s://`` URL, as a context manager.
+    """Return an existing cluster as a context manager.
 
-    allow: what may be done beyond what the file allows, as for ``outlast attach --allow``.
-    Anything else raises UnavailableError. Raises ConfigError at once for a file that makes no sense.
+    An action that is not permitted raises UnavailableError.
+
+    Args:
+        file: A file written by ``outlast attach``, or a ``k8s://`` URL.
+        limits: Timeouts and thresholds for waits and assertions.
+        allow: Permissions in addition to those in the file, as for ``outlast attach --allow``.
+
+    Raises:
+        ConfigError: The file is invalid. This is raised immediately.
     """
     return AttachedHandle(file, limits or Limits(), allow)

@@ -1,4 +1,4 @@
-"""A cluster of Outlast's own: everything that can be asked of any, and it may be broken."""
+"""A cluster that Outlast created, which supports faults and recorded workloads."""
 
 from __future__ import annotations
 
@@ -52,7 +52,10 @@ LOG = logging.getLogger("outlast")
 
 
 class Injected:
-    """A fault that is there for the length of a with block. targets, evidence: known inside it."""
+    """A fault that lasts for the duration of a ``with`` block.
+
+    Its ``targets`` and ``evidence`` attributes are set when the block is entered.
+    """
 
     def __init__(self, own: OwnCluster, kind: Fault, on: str, params: Mapping[str, JSON], seed: int) -> None:
         self._own = own
@@ -83,7 +86,7 @@ class Injected:
 
 
 class OwnCluster(ClusterHandle):
-    """A cluster on a lab. Made by ``outlast.cluster``; up inside its with block."""
+    """A cluster in a lab, created by ``outlast.cluster``. It runs for the duration of its ``with`` block."""
 
     def __init__(
         self, spec: ClusterSpec | None, lab: str, limits: Limits, *, keep: bool, fast_forward: bool = False
@@ -161,7 +164,7 @@ class OwnCluster(ClusterHandle):
 
     @property
     def running(self) -> Cluster:
-        """The asynchronous cluster beneath. Raises ConfigError outside the with block."""
+        """The underlying asynchronous cluster. Raises ConfigError outside the ``with`` block."""
         if self._running is None:
             raise ConfigError(
                 f"the cluster {self.name} is not running", hint="use the cluster inside its 'with' block"
@@ -170,17 +173,17 @@ class OwnCluster(ClusterHandle):
 
     @property
     def spec(self) -> ClusterSpec:
-        """What it was made from."""
+        """The cluster's settings."""
         return self.running.spec
 
     @property
     def failover_timeout_s(self) -> float:
-        """The limits' failover_s, else what the system's own settings promise, and some seconds."""
+        """``Limits.failover_s``, or else the failover time that the cluster's timeouts imply, plus a margin."""
         return self.limits.failover_s or self.running.model.outage_s + FAILOVER_GRACE_S
 
     @property
     def endpoints(self) -> ConnectionInfo:
-        """Where its servers are: the published ports."""
+        """The published addresses of the servers."""
         running = self.running
         if not isinstance(running, HasServers):
             raise UnavailableError(f"{running.spec.system} has no PostgreSQL servers to connect to")
@@ -198,7 +201,7 @@ class OwnCluster(ClusterHandle):
         )
 
     def route(self, kind: str, role: str = "primary") -> str:
-        """Return libpq's connection string through a balancer or pooler (``haproxy``, ``pgbouncer``, ``pgpool``)."""
+        """Return a libpq connection string that goes through ``haproxy``, ``pgbouncer`` or ``pgpool``."""
         view = route_to(self.running, kind, Role(role))
         if view.published_port is None:
             raise UnavailableError(f"the {kind} route has no published port for role {role}")
@@ -210,11 +213,18 @@ class OwnCluster(ClusterHandle):
     def inject(
         self, fault: str, on: str | Sequence[str] = "primary", *, seed: int | None = None, **params: JSON
     ) -> Injected:
-        """Return a fault as a context manager: injected when the block is entered, healed when it is left.
+        """Return a context manager that injects a fault on entry and heals it on exit.
 
-        on: ``primary``, ``one-standby``, ``sync-standby``, ``all``, …, a node, or a list. params: the fault's own
-        (``outlast ls faults``). Entering raises FaultError when it had no effect, so no test passes on a fault that
-        never was; leaving raises it when it could not be healed. Raises ConfigError, UnavailableError at once.
+        Args:
+            fault: The name of the fault; see ``outlast ls faults``.
+            on: A target such as ``primary`` or ``one-standby``, a node name, or a list of these.
+            seed: A seed that repeats the random choices of an earlier injection.
+            params: The fault's parameters; see ``outlast show fault NAME``.
+
+        Raises:
+            ConfigError: The fault or a parameter is invalid.
+            UnavailableError: This cluster or machine does not support the fault.
+            FaultError: The fault did not take effect on entry, or could not be healed on exit.
         """
         kind = adapted(fault_named(fault), self.running)
         complete = with_defaults(kind, params)
@@ -273,11 +283,14 @@ class OwnCluster(ClusterHandle):
     # moving and mending it
 
     def switchover(self, to: str | None = None) -> str:
-        """Move the primary while it is healthy; returns the new one, at once. Raises ClusterError when refused."""
+        """Perform a switchover and return the new primary, without waiting for the other nodes.
+
+        Raises ClusterError if the cluster manager refuses.
+        """
         return self._moved(planned=True, to=to)
 
     def failover(self, to: str | None = None) -> str:
-        """Have the manager promote a standby, whether or not there is a primary; returns the new one, at once."""
+        """Promote a standby, even if the primary is down. Return the new primary without waiting for the others."""
         return self._moved(planned=False, to=to)
 
     def _moved(self, *, planned: bool, to: str | None) -> str:
@@ -294,12 +307,12 @@ class OwnCluster(ClusterHandle):
         return self._runner.run(move())
 
     def restart(self, *nodes: str) -> tuple[str, ...]:
-        """Restart servers in order, one after another, standbys first; all without nodes. Waits for each."""
+        """Restart the given servers, or all of them, cleanly and one at a time. Standbys are restarted first."""
         everyone = [node.name for node in self.spec.nodes]
         return tuple(self._runner.run(operate.restart_all(self.running, nodes or everyone, self._say)))
 
     def heal(self) -> None:
-        """Heal whatever was injected, start what does not run, and wait for a whole cluster. Raises ClusterError."""
+        """Heal all faults, start any stopped servers, and wait for a healthy cluster. Raises ClusterError."""
 
         async def mend() -> None:
             if self._injections is not None:
@@ -328,11 +341,20 @@ class OwnCluster(ClusterHandle):
         limits: Mapping[str, Any] | None = None,
         **params: Any,
     ) -> Recording:
-        """Return a recorded load, as a context manager or to be started: it runs beside the test and is then judged.
+        """Return a recording: a workload that runs alongside your test and is checked when it stops.
 
-        workload: as ``outlast ls workloads`` lists them; clients of its own, on a host of the lab. rate: operations a
-        second, None for as fast as answers come. limits: as a drill's checks (``outage_s``, ``availability``, …); the
-        system's own promises without. params: the workload's own. name: under which the run is stored.
+        Use it as a context manager, or call its ``start`` and ``stop`` methods. Its clients run on a host in the
+        lab.
+
+        Args:
+            workload: The name of the workload; see ``outlast ls workloads``.
+            clients: The number of clients.
+            rate: Operations per second, or None for no rate limit.
+            name: The name under which the run is stored.
+            route: How the clients connect to the primary.
+            limits: Limits as in a drill's ``checks``, such as the maximum ``outage_s`` or the minimum
+                ``availability``. Omitted limits have their defaults.
+            params: The workload's parameters.
         """
         flattered = [key for key in LIMITS if key in (limits or {}) and LIMITS[key].includes_detection]
         if self._fast_forward and flattered:
@@ -376,10 +398,10 @@ class OwnCluster(ClusterHandle):
         query: str | None = None,
         exactly_once: bool = False,
     ) -> None:
-        """Fail (AssertionError) unless every acknowledged write is there.
+        """Assert that no committed write was lost.
 
-        Without arguments: those of the last recorded load, which is stopped if it runs. With: the application's own,
-        see ``Cluster.assert_no_lost_writes``.
+        Without arguments, this checks the latest recording, and stops it first if it is still running. With
+        arguments, it checks your application's writes; see ``Cluster.assert_no_lost_writes``.
         """
         if acknowledged is not None or table is not None or query is not None:
             super().assert_no_lost_writes(
@@ -395,7 +417,7 @@ class OwnCluster(ClusterHandle):
         recorded.assert_no_lost_writes()
 
     def logs(self, node: str | None = None) -> dict[str, dict[str, Path]]:
-        """Return the log files, by node and log. They go with the lab."""
+        """Return the paths of the log files by node and log name. The files are removed with the lab."""
         names = [member.name for member in self.spec.members()]
         if node is not None and node not in names:
             raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(names)}")

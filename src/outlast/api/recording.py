@@ -1,4 +1,4 @@
-"""A recorded load beside a person's test: started, stopped, judged."""
+"""A recorded workload that runs alongside a test, and its result."""
 
 from __future__ import annotations
 
@@ -40,8 +40,12 @@ LOST: Final = ("lost_writes", "rows_as_acked", "set_full")
 
 @dataclass(frozen=True, slots=True)
 class Recorded:
-    """What came of a recorded load. outage_s and the like: as ``outlast drill --json`` says, None where a workload
-    does not measure it. store: the run's folder, for ``outlast report`` and ``outlast check``."""
+    """The result of a recording.
+
+    Fields such as ``outage_s`` have the same meaning as in ``outlast drill --json``, and are None if the workload
+    does not measure them. ``store`` is the run's directory, which you can pass to ``outlast report`` or ``outlast
+    check``.
+    """
 
     verdict: str
     acked: int
@@ -57,7 +61,7 @@ class Recorded:
     """Whether detection was skipped, so that outage_s and availability are better than a real failover's."""
 
     def complaints(self, names: tuple[str, ...] = ()) -> list[str]:
-        """Return what its checks complain of, with the first evidence; names: only those checks."""
+        """Return the checks that did not pass, with their first evidence. ``names`` selects particular checks."""
         return [
             f"{check.name}: {check.verdict}: {check.summary}"
             + (f" ({check.evidence[0].message})" if check.evidence else "")
@@ -66,12 +70,12 @@ class Recorded:
         ]
 
     def assert_passed(self) -> None:
-        """Fail (AssertionError) unless every check passed: nothing lost, no two writers, replicas equal, …"""
+        """Assert that every check passed, including data loss, split brain and replica consistency."""
         if self.verdict != "pass":
             raise AssertionError("\n".join([f"{self.verdict}; stored in {self.store}", *self.complaints()]))
 
     def assert_no_lost_writes(self) -> None:
-        """Fail (AssertionError) when an acknowledged write is gone, or whether one is was not found out."""
+        """Assert that no committed write was lost. This also fails if data loss could not be determined."""
         if not any(check.name in LOST for check in self.checks):
             raise ConfigError(
                 "this workload cannot detect lost writes, because its writes are not unique",
@@ -82,10 +86,10 @@ class Recorded:
 
 
 class Recording:
-    """A load that runs from ``start`` to ``stop``, or for the length of a with block, and is then judged.
+    """A workload that runs from ``start`` to ``stop``, or for the duration of a ``with`` block.
 
-    ``result`` is there after that. The faults that are injected meanwhile are part of its history. Raises
-    ConfigError and UnavailableError for a load that this cluster can't have.
+    When it stops, its history is checked and ``result`` becomes available. The history includes any faults that were
+    injected while it ran. Raises ConfigError or UnavailableError if the cluster cannot run the workload.
     """
 
     def __init__(
@@ -103,8 +107,10 @@ class Recording:
         self.folder = new_run_folder(drill.name)
 
     def output(self) -> list[str]:
-        """Return the lines that a program of the person's (workload ``command``) printed. Raises ConfigError before
-        it was stopped, and for a load that is no program."""
+        """Return the lines that your program printed, for the ``command`` workload.
+
+        Raises ConfigError for any other workload, or if the recording has not stopped.
+        """
         if not (self.folder / OUTPUT).exists():
             raise ConfigError(
                 "this recording has no output",
@@ -114,17 +120,17 @@ class Recording:
 
     @property
     def is_running(self) -> bool:
-        """Whether it was started and not stopped."""
+        """Whether the recording has started and not yet stopped."""
         return self._work is not None and self._result is None
 
     @property
     def is_judged(self) -> bool:
-        """Whether it was stopped and there is a result."""
+        """Whether the recording has stopped and has a result."""
         return self._result is not None
 
     @property
     def result(self) -> Recorded:
-        """What came of it. Raises ConfigError before it was stopped."""
+        """The result of the checks. Raises ConfigError if the recording has not stopped."""
         if self._result is None:
             raise ConfigError(
                 "the recording is still running, or was never started",
@@ -133,14 +139,15 @@ class Recording:
         return self._result
 
     def start(self) -> Recording:
-        """Start the load; returns once each of its clients' groups had a write acknowledged. Raises ClusterError."""
+        """Start the workload, and wait until each group of clients has committed a write. Raises ClusterError."""
         self._runner.run(self._begin())
         return self
 
     def stop(self) -> Recorded:
-        """Heal everything, stop the load, wait for a whole cluster, read everything back, and judge.
+        """Heal all faults, stop the workload, wait for a healthy cluster, read the data back and check it.
 
-        Stopping again returns the same. What is wrong with the database is in the result, not an error.
+        A failed check is reported in the result and does not raise an exception. Calling this again returns the same
+        result.
         """
         if self._result is None:
             outcome = self._runner.run(self._end(), finish=True)
@@ -148,7 +155,7 @@ class Recording:
         return self._result
 
     def abandon(self) -> None:
-        """End the load without a verdict; what it recorded stays in its folder."""
+        """Stop the workload without checking it. The recorded history stays in the run's directory."""
         if self.is_running:
             self._runner.run(self._cancel(), finish=True)
 
@@ -168,7 +175,10 @@ class Recording:
             error.add_note(f"In addition, the recorded history could not be checked: {worse}")
 
     def operator_acts(self, action: str | None = None, *, words: str | None = None) -> None:
-        """Note what an operator does while it runs, where a system has no manager. words: another name of action."""
+        """Record a manual action by an operator, for systems without a cluster manager.
+
+        ``words`` is an alias of ``action``.
+        """
         given = [text for text in (action, words) if text is not None]
         if len(given) != 1:
             raise TypeError("operator_acts() takes one description of the action")

@@ -21,7 +21,7 @@ OperatorActionName = Literal[
     "follow_script",
 ]
 OPERATOR_ACTIONS: Final[tuple[str, ...]] = get_args(OperatorActionName)
-"""Everything that Outlast does for a cluster without being asked. docs/operator.md describes each."""
+"""Everything that Outlast does for a cluster without being asked."""
 
 
 def _by_name(value: object) -> object:

@@ -92,7 +92,7 @@ def test_tries_are_bounded_and_what_was_lost_is_said(heard: Heard) -> None:
     heard.refuse = 100
     sender = Sender(Receiver(heard.url))
     sender.tell("alert", {})
-    assert sender.close(10) == "1 of 1 events could not be delivered: it says 503"
+    assert sender.close(10) == "1 of 1 events could not be delivered: the server returned HTTP 503"
     assert len(heard.got) == TRIES
 
 

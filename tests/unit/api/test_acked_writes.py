@@ -73,7 +73,7 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
     text = values_query(None, 'shop.order"s', "id").as_string(None)
     assert text == 'SELECT "id" FROM "shop"."order""s"'
     for wrong in ((None, None, None), ("SELECT 1", "t", None), (None, None, "id")):
-        with pytest.raises(ConfigError, match="say where"):
+        with pytest.raises(ConfigError, match="specify where"):
             values_query(*wrong)
 
 
@@ -81,11 +81,11 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
     ("settings", "said"),
     [
         ({"nodes": 0}, "at least one node"),
-        ({"nodse": 3}, "unknown cluster setting"),
+        ({"nodse": 3}, "unknown setting"),
         ({"what": "patronia"}, "patroni"),
         ({"name": "Not A Name"}, "invalid lab name"),
         ({"lab": "l", "nodes": 3}, "for a cluster that is already running"),
-        ({"dsn": "nonsense"}, "not a connection string"),
+        ({"dsn": "nonsense"}, "invalid connection string"),
         ({"dsn": "host=a password=secret"}, "must not contain a password"),
         ({"dsn": "host=a,b port=1,2,3"}, "lists 3 of port for 2 hosts"),
     ],

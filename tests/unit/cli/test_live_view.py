@@ -59,7 +59,7 @@ async def test_a_run_shows_throughput_outage_and_faults(tmp_path: Path) -> None:
     head, body, words = await watched.look()
     text = drawn(body)
     assert head == "lab: patroni, profile fast, healthy"
-    assert "█ 100/s, 99 % within 12.0 ms; 500 ok" in text
+    assert "█ 100/s, p99 latency 12.0 ms; 500 succeeded" in text
     assert "no commits for 2.5 s (longest so far: 4.0 s)" in text
     assert "net_delay on n1" in text
     assert words == "n1 primary running; power: load, NO COMMITS; faults: net_delay on n1"
@@ -92,5 +92,5 @@ async def test_where_nothing_is_overwritten_there_is_one_line_a_change(
         await watch(cluster, now_ns() - 1, show)  # type: ignore[arg-type]
     assert capsys.readouterr().out.splitlines() == [
         "lab: patroni, profile fast, healthy; n1 primary running",
-        "lab: patroni, profile fast, no primary; n1 standby [bold]x",
+        "lab: patroni, profile fast, not healthy: no primary; n1 standby [bold]x",
     ]

@@ -44,7 +44,7 @@ def test_a_target_that_no_node_has_is_refused_before_a_lab_is_made(
     file = tmp_path / "drill.yaml"
     file.write_text(DRILL + "timeline: [{at: 1s, fault: host_frozen, on: nobody}]\n")
     assert run(["drill", str(file)]) == USAGE
-    assert "'nobody' is neither a symbolic target nor a member" in capsys.readouterr().err
+    assert "unknown target 'nobody'" in capsys.readouterr().err
     assert list(labs_folder().iterdir()) == []
 
 
@@ -52,8 +52,8 @@ def test_a_target_that_no_node_has_is_refused_before_a_lab_is_made(
     ("text", "words"),
     [
         ("patroni: {ttl: soon}", "must be integers"),
-        ("database: template0", "belongs to PostgreSQL"),
-        ("user: postgres", "a role of the cluster itself"),
+        ("database: template0", "is reserved by PostgreSQL"),
+        ("user: postgres", "is reserved for the cluster"),
     ],
 )
 def test_a_cluster_that_no_machine_can_run_is_refused(

@@ -43,10 +43,10 @@ def write(entry: str, more: str = "") -> str:
 @pytest.mark.parametrize(
     ("entry", "more", "words"),
     [
-        (f"{KILL} replica", "", "d.yaml:2: timeline.0.on: 'replica' is neither"),
-        (f"{KILL} [primary, replica]", "", "timeline.0.on: 'replica' is neither"),
+        (f"{KILL} replica", "", "d.yaml:2: timeline.0.on: unknown target 'replica'"),
+        (f"{KILL} [primary, replica]", "", "timeline.0.on: unknown target 'replica'"),
         (f"{KILL} [primary, primary]", "", "primary is listed twice"),
-        (f"{KILL} []", "", "a target is empty"),
+        (f"{KILL} []", "", "the target is empty"),
         (f"{KILL} [one-standby, one-standby]", "cluster: {nodes: 2}", "too few hosts"),
         (f"{KILL} monitor", "", "d.yaml:2: timeline.0.on: this patroni cluster has no monitor"),
         (f"{KILL} dcs-all", "cluster: repmgr", "has no dcs-all"),
@@ -75,7 +75,11 @@ def write(entry: str, more: str = "") -> str:
         ("action: switchover, on: one-standby", "", "switchover applies only to the primary"),
         ("action: switchover, params: {to: pg-node-9}", "", "not a node that can be promoted"),
         ("action: switchover, params: {to: pg-node-1}", "", "pg-node-1 is already the primary"),
-        ("action: switchover, heal: 5s", "", "d.yaml:2: timeline.0.heal: the action switchover has nothing"),
+        (
+            "action: switchover, heal: 5s",
+            "",
+            "d.yaml:2: timeline.0.heal: the action switchover cannot be healed",
+        ),
         (f"{KILL} primary, heal: 30s", "", "timeline.0.heal: the fault would be healed at 31 s"),
         (f"{KILL} one-standby, heal: after_failover", "", "would be healed at once"),
         (f"{KILL} all, heal: after_failover", "", "no other node is left"),
@@ -85,7 +89,7 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} primary", "checks: {restorable: true}", "keeps none"),
         (f"{KILL} primary", "cluster: {preset: repmgr, repmgr: {no_such: 1}}", "no_such"),
         (f"{KILL} primary", "cluster: {patroni: {ttl: 5}}", "d.yaml:5: cluster: Patroni requires"),
-        (f"{KILL} primary", "cluster: {dcs: 2}", "d.yaml:5: cluster.dcs: must be 1, 3"),
+        (f"{KILL} primary", "cluster: {dcs: 2}", "d.yaml:5: cluster.dcs: must have 1, 3"),
     ],
 )
 def test_both_commands_refuse_with_the_same_message(entry: str, more: str, words: str) -> None:
@@ -196,7 +200,7 @@ def test_chaos_draws_only_what_is_accepted(system: str) -> None:
 
 def test_a_campaign_whose_cells_are_all_refused_is_refused() -> None:
     done = outlast_in_process("campaign", write(f"{KILL} replica"), "--system", "patroni,repmgr")
-    assert (done.code, "'replica' is neither" in done.err) == (USAGE, True)
+    assert (done.code, "unknown target 'replica'" in done.err) == (USAGE, True)
 
 
 def test_any_member_of_a_raft_group_may_be_its_first_leader() -> None:

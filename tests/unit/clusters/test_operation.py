@@ -33,5 +33,5 @@ def test_a_name_or_port_in_use_is_refused() -> None:
     spec = load_cluster("six-node")
     with pytest.raises(ValueError, match="is already in use"):
         with_node(spec, NodeSpec(name="pg-node-2"))
-    with pytest.raises(ValueError, match="is already in use"):
+    with pytest.raises(ValueError, match="is already used by"):
         with_node(spec, NodeSpec(name="new", port=5432))

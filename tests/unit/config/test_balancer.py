@@ -90,7 +90,7 @@ def test_the_production_cluster_becomes_one_cluster_a_balancer(tmp_path):
     assert [spec.name for spec in specs] == [f"pgbalancer_production_cluster-lb{n}" for n in (1, 2)]
     assert [len(spec.nodes) for spec in specs] == [3, 2]
     assert specs[1].primary().port == 25432
-    with pytest.raises(ConfigError, match="describes 2 clusters"):
+    with pytest.raises(ConfigError, match="the file describes 2"):
         load_cluster(path)
 
 
@@ -110,12 +110,12 @@ def test_what_may_be_left_out_has_a_default(tmp_path):
         (("replicas", 0, "host"), "lb1-primary", "replicas.0.host", "is already used"),
         (("replicas", 0, "ip_address"), "172.31.1.10", "replicas.0.ip_address", "is already used by lb1"),
         (("primary", "ip_address"), "172.30.1.20", "primary.ip_address", "outside the subnet"),
-        (("ip_address",), "172.31.255.255", "ip_address", "is kept for"),
+        (("ip_address",), "172.31.255.255", "ip_address", "is reserved"),
         (("ip_address",), "", "ip_address", "must be an IPv4 address"),
         (("primary",), None, "primary", "must be a mapping"),
         (("replicas",), [], "replicas", "at least one replica"),
         (("config", "max_pool"), 0, "config.max_pool", "from 1 to 10000"),
-        (("config", "pool_size"), 1, "config.pool_size", "is not a setting"),
+        (("config", "pool_size"), 1, "config.pool_size", "unknown setting"),
         (("port",), "19,999", "port", "whole number"),
     ],
 )
@@ -142,7 +142,7 @@ def test_a_missing_part_is_named_where_it_is_missing(tmp_path, missing):
     del document["balancers"][0][missing]
     with pytest.raises(ConfigError) as caught:
         load_cluster(written(tmp_path, document))
-    assert (caught.value.key, caught.value.reason) == (f"balancers.0.{missing}", "is required")
+    assert (caught.value.key, caught.value.reason) == (f"balancers.0.{missing}", "this key is required")
     assert caught.value.line == 8
 
 

@@ -155,7 +155,7 @@ def test_files_that_are_no_documents_are_one_clear_error(tmp_path):
         tmp_path / "binary.yaml": "not valid UTF-8",
         tmp_path / "large.yaml": "is larger than 256 KiB",
         tmp_path: "is a directory",
-        tmp_path / "none.yaml": "cannot be read: No such file or directory",
+        tmp_path / "none.yaml": "cannot read the file: No such file or directory",
         tmp_path / ("a" * 300): "cannot be read: File name too long",
         Path("/dev/zero"): "is not a regular file",
         Path("a\0b"): "cannot be read: ",

@@ -48,13 +48,13 @@ def test_an_unknown_name_is_answered_with_the_closest_one():
     with pytest.raises(ConfigError, match="no preset or file named 'patrni'") as caught:
         load_cluster("patrni")
     assert str(caught.value.hint).startswith("did you mean 'patroni'? ")
-    with pytest.raises(ConfigError, match="there is no drill") as caught:
+    with pytest.raises(ConfigError, match="no drill or file named") as caught:
         load_drill("primary-power")
     assert str(caught.value.hint).startswith("did you mean 'primary-power-off'? ")
 
 
 def test_the_error_of_a_missing_path_names_it():
-    with pytest.raises(ConfigError, match="cannot be read: No such file") as caught:
+    with pytest.raises(ConfigError, match="cannot read the file: No such file") as caught:
         load_cluster("none/cluster.yaml")
     assert caught.value.file == "none/cluster.yaml"
 

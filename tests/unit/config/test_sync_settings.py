@@ -45,10 +45,10 @@ def test_only_sync_on_waits_for_fewer_standbys_when_fewer_are_left() -> None:
     ("system", "settings", "message"),
     [
         ("patroni", ["sync=off", "sync_standbys=2"], "no effect with sync=off"),
-        ("patroni", ["sync=on", "sync_strict=on"], "contradicts sync=on"),
+        ("patroni", ["sync=on", "sync_strict=on"], "conflicts with sync=on"),
         ("streaming", ["sync=quorum", "sync_strict=off"], "always strict"),
         ("repmgr", ["sync=on", "nodes=2", "sync_standbys=2"], "cannot wait for 2 standbys"),
-        ("raftlog", ["sync_standbys=2"], "has no synchronous standbys"),
+        ("raftlog", ["sync_standbys=2"], "does not support synchronous standbys"),
     ],
 )
 def test_what_a_manager_cannot_do_is_refused(system: str, settings: list[str], message: str) -> None:

@@ -60,7 +60,7 @@ def test_a_file_names_drills_checks_and_cases(write: Callable[[str], Path]) -> N
         ("system: patrony", "system", 2, "there is no preset patrony"),
         ("settings: [snyc=on]", "settings.0", 2, "unknown setting"),
         ("settings: [sync]", "settings.0", 2, "expected KEY=VALUE"),
-        ("settings: [duration=5s]", "settings.0", 2, "unknown cluster setting"),
+        ("settings: [duration=5s]", "settings.0", 2, "not a setting of a cluster"),
         ("checks: [checks.py]", "checks.0", 2, "module:attribute"),
         ("checks: ['no_such_module:CHECKS']", "checks.0", 2, "cannot be imported"),
         ("checks: ['os:sep']", "checks.0", 2, "must be a SuiteCheck"),

@@ -1,6 +1,6 @@
 """Commands that stop what would go on by itself: stop and start for nodes, pause and resume for the manager's acting.
 
-Their names are those of compose, patronictl and pg_autoctl (docs/words.md).
+Their names are those of compose, patronictl and pg_autoctl.
 """
 
 from __future__ import annotations

@@ -137,7 +137,7 @@ def test_servers_on_one_machine_are_known_by_their_ports(tmp_path: Path) -> None
 
 def test_a_cluster_file_needs_no_import(tmp_path: Path) -> None:
     (file,) = files(tmp_path, c_yaml="system: patroni\nnodes: 3\n")
-    with pytest.raises(ConfigError, match="is a cluster file already"):
+    with pytest.raises(ConfigError, match="already an Outlast cluster file"):
         imported(file)
 
 

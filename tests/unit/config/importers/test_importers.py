@@ -180,11 +180,11 @@ def test_a_damaged_file_is_taken_or_refused_in_one_error(
             3,
             "ttl: must be an integer number of seconds",
         ),
-        ("scope: a\nscope: b\n", "patroni", 2, "appears twice"),
+        ("scope: a\nscope: b\n", "patroni", 2, "duplicate key"),
         ("defaults\n  mode tcp\n", "haproxy", None, "names no servers"),
         ("listen a\n  server x\n", "haproxy", 2, "names no address"),
         ("listen a\n  server x 10.0.0.1:5432 check fall many\n", "haproxy", 2, "haproxy.fall"),
-        ("[pgbouncer]\nnonsense\n", "pgbouncer", 2, "is not an assignment"),
+        ("[pgbouncer]\nnonsense\n", "pgbouncer", 2, "invalid assignment"),
         ("backend_hostname0 = 'a'\nbackend_port0 = many\n", "pgpool", 2, "must be a port"),
         (
             "services:\n  a: {image: redis}\n",
@@ -209,6 +209,6 @@ def test_bad_input_is_one_error_that_names_the_place(
 def test_a_file_of_no_known_kind_is_refused_with_the_kinds(tmp_path: Path) -> None:
     file = tmp_path / "nginx.conf"
     file.write_text("worker_processes 1;\n")
-    with pytest.raises(ConfigError, match="not a kind of file") as caught:
+    with pytest.raises(ConfigError, match="cannot detect the file format") as caught:
         imported(file)
     assert "patroni, compose" in str(caught.value.hint)

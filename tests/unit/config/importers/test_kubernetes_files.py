@@ -215,9 +215,9 @@ def test_values_are_found_inside_a_parent_chart_and_a_release(text: str) -> None
     [
         (
             "architecture: replication\nauth: {rootPassword: x}\nprimary: {}\nsecondary: {replicaCount: 2}",
-            "not a kind of file",
+            "cannot detect the file format",
         ),
-        ("replica:\n  replicaCount: 2\ningress:\n  hosts: [shop]", "not a kind of file"),
+        ("replica:\n  replicaCount: 2\ningress:\n  hosts: [shop]", "cannot detect the file format"),
         (CNPG + "  postgresql: {synchronous: {method: all, number: 1}}", "must be any or first"),
         (CNPG + "  postgresql: {synchronous: {method: any}}", "is missing the number field"),
         (CNPG.replace("3", "0"), "from 1 to 32"),
@@ -257,7 +257,7 @@ def test_a_section_of_crunchys_values_has_the_name_that_it_states() -> None:
 
 def test_values_of_an_unknown_chart_are_refused_as_such() -> None:
     Path("values.yaml").write_text("postgresVersion: 16\ninstances: {name: ha, replicas: 3}")
-    with pytest.raises(ConfigError, match="values of a Helm chart"):
+    with pytest.raises(ConfigError, match="values belong to a Helm chart"):
         import_files(["values.yaml"], ThisMachine())
 
 
