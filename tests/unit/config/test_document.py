@@ -156,9 +156,9 @@ def test_files_that_are_no_documents_are_one_clear_error(tmp_path):
         tmp_path / "large.yaml": "is larger than 256 KiB",
         tmp_path: "is a directory",
         tmp_path / "none.yaml": "cannot read the file: No such file or directory",
-        tmp_path / ("a" * 300): "cannot be read: File name too long",
+        tmp_path / ("a" * 300): "cannot read the file: File name too long",
         Path("/dev/zero"): "is not a regular file",
-        Path("a\0b"): "cannot be read: ",
+        Path("a\0b"): "cannot read the file: ",
     }
     for path, words in expected.items():
         with pytest.raises(ConfigError) as caught:

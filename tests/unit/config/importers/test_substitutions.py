@@ -45,7 +45,7 @@ def test_an_unfilled_version_gets_a_warning_until_an_option_states_it(
     tmp_path: Path, text: str, placeholder: str
 ) -> None:
     text = text.replace("HERE", placeholder)
-    assert "the version is an unrendered template" in warnings(read(tmp_path, text))
+    assert "the version is an unfilled template" in warnings(read(tmp_path, text))
     settled = read(tmp_path, text, options=ImportOptions(settings=("version=16",)))
     assert (settled.spec.version, "the version is" in warnings(settled)) == (16, False)
 
@@ -58,7 +58,7 @@ def test_an_unfilled_version_gets_a_warning_until_an_option_states_it(
         ("watchdog:\n  mode: requried\n", "disables the watchdog"),
         (
             "postgresql:\n  bin_dir: /usr/lib/postgresql/${MAJOR}/bin\n",
-            "the version is an unrendered template",
+            "the version is an unfilled template",
         ),
     ],
 )
