@@ -77,7 +77,10 @@ def test_the_parts_of_a_plugin_are_listed_and_can_be_used(install, outlast):
             "plugin bad is skipped: bad:PLUGIN cannot be imported: SystemExit: a b",
         ),
         ("PLUGIN = {}", "plugin bad is skipped: bad:PLUGIN is not an outlast.sdk.Plugin"),
-        (GOOD.replace("hiccup", "net_loss"), "plugin bad: its fault net_loss is skipped: plugin generic has"),
+        (
+            GOOD.replace("hiccup", "net_loss"),
+            "plugin bad: its fault net_loss is skipped: plugin generic already uses",
+        ),
         (GOOD.replace("hiccup", "cough"), "plugin bad: its fault cough cannot be imported: ModuleNotFound"),
         (
             GOOD.replace('"hiccup": ".faults:Hiccup"', '"cough": 3'),
@@ -230,7 +233,7 @@ def test_a_variant_of_streaming_needs_no_preset_and_can_refuse_the_inherited_exp
     init = f"from outlast.sdk import Plugin\nPLUGIN = Plugin(systems={{'mine': '.parts:Variant'}}, {traits})"
     install("variant", init, parts=PARTS)
     assert outlast("validate", "mine").stdout == "mine: cluster mine: mine, 3 nodes\n"
-    assert "not for mine" in outlast("export", "compose", "mine", "--out", str(tmp_path / "out")).stderr
+    assert "cannot export mine" in outlast("export", "compose", "mine", "--out", str(tmp_path / "out")).stderr
 
 
 @pytest.mark.parametrize(

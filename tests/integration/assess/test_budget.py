@@ -213,7 +213,7 @@ async def test_a_simulation_that_fails_does_not_stop_the_assessment(assess: Asse
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ("", "specify the cluster to assess"),
+        ("", "name the cluster to assess"),
         ("patroni --budget 10s", "--budget: 10 s is too short"),
         ("patroni --rto 0", "must be greater than zero"),
         ("patroni --rpo soon", "neither a number of writes nor a duration"),
