@@ -46,7 +46,7 @@ async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
     effects = next(one for one in outcome.document.findings if one["name"] == "fault_effects")
     assert (effects["verdict"], effects["summary"]) == (
         "invalid",
-        "1 of 1 faults not healed: the run proves nothing",
+        "1 of 1 fault could not be healed, so the run proves nothing",
     )
     (left,) = journal.entries(cluster.lab)
     assert left.injection.fault == "replay_pause"

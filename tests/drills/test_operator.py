@@ -55,7 +55,7 @@ def test_a_primary_that_never_returns_is_left_dead_and_the_lab_is_usable_afterwa
             True,
             None,
         )
-        assert "not compared, because of heal: never: pg-node-1" in check(run, "replicas_equal")["summary"]
+        assert "pg-node-1 could not be compared (heal: never)" in check(run, "replicas_equal")["summary"]
         assert "failover" in {action for action, _ in actions(run)}
         assert "pg-node-1" not in {node for _, node in actions(run)}
         assert journal.entries(lookup.attach(lab).lab) == ()
@@ -72,7 +72,7 @@ def test_a_standby_is_back_in_pgpool_only_because_outlast_attaches_it(tmp_path: 
     assert "attach on pg-node-3" in check(helped, "rejoin")["summary"]
     alone = drill(tmp_path, f"{STANDBY_DIES}\nrecovery: 3s\noperator: {{attach: off}}", *system)
     assert ("attach", "pg-node-3") not in actions(alone)
-    assert "still has it detached" in check(alone, "rejoin")["evidence"][0]["message"]
+    assert "still detached" in check(alone, "rejoin")["evidence"][0]["message"]
 
 
 @pytest.mark.slow

@@ -161,7 +161,7 @@ def test_a_daemon_that_restarts_in_mid_drill_is_told_of_and_leaves_nothing(tmp_p
 
 def is_unended_outage(check: dict[str, str]) -> bool:
     """A server that restarts slowly may still be replaced just as the load ends, and that outage has no length."""
-    return check["name"] == "outage" and "was not seen" in check["summary"]
+    return check["name"] == "outage" and "last outage is unknown" in check["summary"]
 
 
 @pytest.mark.parametrize("system", SYSTEMS)

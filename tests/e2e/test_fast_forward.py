@@ -28,7 +28,7 @@ def test_only_a_powered_off_primary_is_replaced_before_its_lease_expires() -> No
     assert (result.fast_forward, result.acked_lost, result.two_writers_s) == (True, 0, 0)
     offline = outlast_in_process("check", str(result.store), "--json").json
     for document in (result.document, offline):
-        assert [check["name"] for check in document["checks"] if "not judged" in check["summary"]] == [
+        assert [check["name"] for check in document["checks"] if "not checked" in check["summary"]] == [
             "outage"
         ]
     page = result.store / "report.html"

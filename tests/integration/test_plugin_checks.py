@@ -125,7 +125,10 @@ def test_a_check_that_redefines_a_limit_is_skipped_and_the_limit_stays(outlast, 
     (site / "busy.py").write_text(PLUGIN.replace('"busy_for"', '"acked_lost"'))
     done = outlast("ls", "checks", "--json")
     assert json.loads(done.stdout)["checks"][0]["checkers"] == ["lost_writes"]
-    assert done.stderr.count("its check busy is skipped: another check has the limit acked_lost") == 1
+    assert (
+        done.stderr.count("its check busy is skipped: another check already defines the limit acked_lost")
+        == 1
+    )
 
 
 def test_its_format_is_detected_and_judged_by_its_model(outlast, tmp_path):

@@ -42,8 +42,8 @@ def test_lost_writes_names_a_row_deleted_on_the_server() -> None:
     assert finding.evidence[0].ops == (7,)
     assert (
         finding.evidence[0].message
-        == "7 was acknowledged by n1 on timeline 1 at 0/3EF, 0.701 s into the load and is gone; "
-        "its timeline survived, so something removed it; its row lies on no node any more"
+        == "write 7 was acknowledged by n1 on timeline 1 at 0/3EF, 0.701 s into the run, and is missing: "
+        "the commit is on the surviving timeline, so something deleted the row later; no node has the data any more"
     )
     assert finding.evidence[0].details["at_s"] == 0.701
 
@@ -52,7 +52,7 @@ def test_lost_writes_says_that_a_lost_row_lies_beyond_the_branch() -> None:
     story = clean()
     story.values = [row.value for row in story.rows if row.outcome is Outcome.OK and row.value != 28]
     finding = LostWrites().check(story.history(), 0)
-    assert "timeline 2 had branched off at 0/401, before it" in finding.evidence[0].message
+    assert "timeline 2 forked earlier, at 0/401" in finding.evidence[0].message
 
 
 def test_lost_writes_names_a_refused_row_that_exists() -> None:
@@ -85,7 +85,7 @@ def test_outage_names_a_gap_that_is_too_long() -> None:
     finding = Outage(limit=3.5).check(story.history(), 0)
     assert finding.verdict == Verdict.FAIL
     assert finding.value == 4.001
-    assert "from 3.000 s to 7.001 s into the load after host_power_off on n1" in finding.evidence[0].message
+    assert "from 3.0 s to 7.0 s after host_power_off on n1" in finding.evidence[0].message
 
 
 def test_split_brain_names_an_old_primary_that_goes_on_acknowledging() -> None:

@@ -93,4 +93,4 @@ def test_an_order_that_was_not_found_in_time_is_no_pass() -> None:
     txns = transactions(serial_history(5_000, lists=False), lists=False)
     finding = RwRegister().judge(txns, deadline_ns(0))
     assert finding.verdict is Verdict.UNKNOWN
-    assert "the deadline passed while ordering the versions" in finding.summary
+    assert "the check timed out while ordering the versions" in finding.summary

@@ -199,7 +199,7 @@ def test_broken_history_has_exactly_its_anomaly(
 @pytest.mark.parametrize("checker", [each[0] for each in SOUND], ids=lambda each: each.name)
 def test_history_without_client_ops_is_a_pass_that_says_so(checker: Checker) -> None:
     finding = checker.check(History(sketch("")), deadline_ns(10))
-    assert (finding.verdict, finding.summary) == (Verdict.PASS, "no client operations: nothing to judge")
+    assert (finding.verdict, finding.summary) == (Verdict.PASS, "no client operations to check")
 
 
 @pytest.mark.parametrize(
@@ -232,7 +232,7 @@ def test_negative_suite_breaks_every_model() -> None:
 
 def test_sessions_with_versions_that_have_no_order_are_refused() -> None:
     history = History(sketch('0 does write x: "b"\n0 does read x: "a"'))
-    with pytest.raises(HistoryError, match=r"op 0 .*versions are integers"):
+    with pytest.raises(HistoryError, match=r"op 0 .*versions must be integers"):
         SessionGuarantees().check(history, deadline_ns(10))
 
 

@@ -39,11 +39,11 @@ def test_a_verdict_is_printed_and_is_the_exit_code(
             "h.edn:3: process 0 completes",
         ),
         (SOUND + "{:process", ["--model", "register"], "h.edn:3: "),
-        (SOUND, ["--model", "list-append"], "h.edn: op 0 is no transaction"),
-        (SOUND, ["--model", "nope"], "there is no model nope"),
-        (SOUND, ["--model", "register", "--consistency", "nope"], "there is no consistency nope"),
-        (SOUND, [], "--model: is missing"),
-        (SOUND, ["--model", "register", "--format", "nope"], "there is no format nope"),
+        (SOUND, ["--model", "list-append"], "h.edn: op 0 is not a transaction"),
+        (SOUND, ["--model", "nope"], "unknown model nope"),
+        (SOUND, ["--model", "register", "--consistency", "nope"], "unknown consistency level nope"),
+        (SOUND, [], "--model: is required"),
+        (SOUND, ["--model", "register", "--format", "nope"], "unknown format nope"),
     ],
 )
 def test_what_makes_no_sense_is_one_line_and_exit_64(
@@ -58,7 +58,7 @@ def test_what_makes_no_sense_is_one_line_and_exit_64(
 
 def test_a_file_that_is_not_there_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", str(tmp_path / "no.edn"), "--format", "jepsen-edn", "--model", "register"]) == 64
-    assert "no.edn: cannot be read: No such file" in capsys.readouterr().err
+    assert "no.edn: cannot read the file: No such file" in capsys.readouterr().err
 
 
 def test_a_format_is_guessed_and_said(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -73,7 +73,7 @@ def test_a_format_is_guessed_and_said(tmp_path: Path, capsys: pytest.CaptureFixt
     assert (said["format"], said["guessed"], said["model"]) == ("plume", True, "rw-register")
     path.write_text("nothing of the kind")
     assert run(["check", str(path)]) == 64
-    assert "history: looks like no history that we know" in capsys.readouterr().err
+    assert "history: cannot detect the history format" in capsys.readouterr().err
 
 
 def test_elle_cli_is_answered_for(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -107,7 +107,7 @@ def test_what_was_found_is_a_page(tmp_path: Path, capsys: pytest.CaptureFixture[
     page = tmp_path / "pages/found.html"
     assert check(tmp_path / "h.edn", STALE, "--model", "register", "--html", str(page)) == 1
     text = page.read_text()
-    assert "Did it behave like a single copy?" in text
+    assert "Was the history linearizable?" in text
     assert "FAIL: h.edn" in text
     assert "written: " in capsys.readouterr().err
 
@@ -124,4 +124,4 @@ def test_a_history_is_exported_and_judged_again(tmp_path: Path, capsys: pytest.C
     assert run(["export", str(source), "--format", "json", "--from", "nope"]) == 64
     source.write_text(SOUND.replace("write", "enqueue"))
     assert run(["export", str(source), "--format", "porcupine"]) == 64
-    assert "h.edn: porcupine's logs have no enqueue" in capsys.readouterr().err
+    assert "h.edn: the porcupine format does not support enqueue" in capsys.readouterr().err

@@ -117,7 +117,7 @@ def run_checker(
     except passing:
         raise
     except MemoryError:
-        finding = Finding(checker.name, Verdict.UNKNOWN, "ran out of memory")
+        finding = Finding(checker.name, Verdict.UNKNOWN, "the check ran out of memory")
     except Exception as error:  # noqa: BLE001 - any crash of a checker is a verdict of its own
         place = traceback.extract_tb(error.__traceback__)[-1]
         finding = Finding(

@@ -7,11 +7,11 @@ from typing import Final
 from outlast.checkers.definition import CheckDefinition, Slowed
 
 CHECKS: Final = (
-    CheckDefinition("fault_effects", title="Did the faults bite, and were they healed?"),
-    CheckDefinition("fast_forward", title="Was detection skipped, as requested?"),
+    CheckDefinition("fault_effects", title="Did the faults take effect, and were they healed?"),
+    CheckDefinition("fast_forward", title="Was failure detection skipped, as requested?"),
     CheckDefinition(
         "recovery",
-        title="Did the cluster become whole again?",
+        title="Did the cluster become healthy again?",
         slowed=Slowed.EVENTS,
         awaited=True,
         symptom="node-behind",

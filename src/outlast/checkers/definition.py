@@ -71,7 +71,7 @@ class LimitDefinition:
 
     def __post_init__(self) -> None:
         if self.at_least and self.adds_up:
-            raise ValueError(f"{self.name}: only a maximum can add up over workloads")
+            raise ValueError(f"{self.name}: only a maximum can be summed across workloads")
 
     @property
     def direction(self) -> str | None:
@@ -254,7 +254,9 @@ class Terms:
         limit = self.limit(name)
         if limit is None:
             file, hint = f"drill {self.drill.name}", f"--set checks.{name}=…"
-            raise ConfigError("is needed, and has no default", file=file, key=f"checks.{name}", hint=hint)
+            raise ConfigError(
+                "is required, because it has no default", file=file, key=f"checks.{name}", hint=hint
+            )
         return float(limit)
 
     def count(self, name: str) -> int:
@@ -306,9 +308,9 @@ class _Checks(Registry[CheckDefinition]):
         sound = []
         for name, check in super().items():
             if limits.setdefault(check.key, check.limit) != check.limit:
-                problem = f"another check has the limit {check.key}"
+                problem = f"another check already defines the limit {check.key}"
             elif check.make is None and check.limit is not None:
-                problem = "it has a limit and no checker"
+                problem = "it has a limit but no checker"
             else:
                 sound.append((name, check))
                 continue

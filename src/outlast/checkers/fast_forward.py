@@ -27,7 +27,7 @@ def with_fast_forward(findings: Sequence[Finding], history: History, *, requeste
     if not attempts and not requested:
         return list(findings)
     if not is_fast_forwarded(history.faults):
-        reason = attempts or "no database node was proved to be powered off"
+        reason = attempts or "no database node was confirmed to be powered off"
         return [
             *findings,
             Finding(FAST_FORWARD, Verdict.INVALID, f"fast-forward did not take effect: {reason}"),
@@ -47,5 +47,5 @@ def _not_judged(finding: Finding, has_other_faults: bool) -> Finding:
         # A fault that ran in real time may be what missed the limit.
         verdict = Verdict.UNKNOWN if never_ended or has_other_faults else Verdict.PASS
     limit = "" if finding.limit is None else f" against its limit of {finding.limit}"
-    summary = f"{finding.summary}; {key} is not judged{limit}, because detection was skipped"
+    summary = f"{finding.summary}; {key} is not checked{limit}, because failure detection was skipped"
     return replace(finding, verdict=verdict, summary=summary, limit=None, judged=verdict is not Verdict.PASS)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.definition import definition_of
 from outlast.history.history import Ending, FaultRecord, History
+from outlast.history.wording import plural
 from outlast.units import NS_PER_S
 
 
@@ -34,27 +35,27 @@ class FaultEffects:
         evidence = _evidence((*hung, *unhealed, *ineffective, *leaked, *unseen), history)
         count = len(faults)
         if hung:
-            summary = f"the manager accepted the {hung[0].fault} and did not finish it in time"
+            summary = f"the cluster manager accepted the {hung[0].fault} but did not finish it in time"
             return Finding(self.name, Verdict.FAIL, summary, evidence=evidence)
         for spoiled, what in (
-            (unhealed, "not healed"),
+            (unhealed, "could not be healed"),
             (ineffective, "did not take effect"),
-            (leaked, "did not last until healed"),
+            (leaked, "stopped working too early"),
         ):
             if spoiled:
-                summary = f"{len(spoiled)} of {count} faults {what}: the run proves nothing"
+                summary = f"{len(spoiled)} of {plural(count, 'fault')} {what}, so the run proves nothing"
                 return Finding(self.name, Verdict.INVALID, summary, evidence=evidence)
         if count < self.planned:
             summary = f"only {count} of {self.planned} planned faults were injected before the run ended"
             return Finding(self.name, Verdict.INVALID, summary)
         if unseen:
-            summary = f"whether {len(unseen)} of {count} faults took effect could not be seen"
+            summary = f"Outlast could not confirm that {len(unseen)} of {plural(count, 'fault')} took effect"
             return Finding(self.name, Verdict.UNKNOWN, summary, evidence=evidence)
         summary = {0: "no fault was planned", 1: "the fault took effect and was healed"}.get(
             count, f"all {count} faults took effect and were healed"
         )
         if kept := sum(fault.permanent for fault in faults):
-            summary = f"{count} of {count} faults took effect; {kept} never healed, as the drill asks"
+            summary = f"{count} of {plural(count, 'fault')} took effect; {kept} left unhealed, as the drill specifies"
         return Finding(self.name, Verdict.PASS, summary + _shortened(faults), value=count)
 
 

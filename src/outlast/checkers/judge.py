@@ -49,23 +49,23 @@ def checkers_for(
     """
     if model not in MODEL_DEFINITIONS:
         raise ConfigError(
-            f"there is no model {model}", key="model", hint=f"models: {', '.join(model_names())}"
+            f"unknown model {model}", key="model", hint=f"choose one of: {', '.join(model_names())}"
         )
     consistency = consistency.lower()  # PRAM is written in capitals elsewhere
     consistency = STRICT if consistency == "strong-serializable" else consistency  # Elle's name
     if consistency not in LEVELS:
         raise ConfigError(
-            f"there is no consistency {consistency}",
+            f"unknown consistency level {consistency}",
             key="consistency",
-            hint=f"levels: {', '.join(CONSISTENCIES)}",
+            hint=f"choose one of: {', '.join(CONSISTENCIES)}",
         )
     asked = MODEL_DEFINITIONS[model]
     if initial is not None and not asked.has_initial:
-        hint = f"models that have: {', '.join(model_names(with_initial=True))}"
-        raise ConfigError(f"a {model} has no initial value", key="initial", hint=hint)
+        hint = f"remove --initial, or use one of these models: {', '.join(model_names(with_initial=True))}"
+        raise ConfigError(f"the {model} model has no initial value", key="initial", hint=hint)
     if asked.initial_count and initial is not None and type(initial) is not int:
-        reason = f"a {model} begins with {asked.initial_count}, not {initial!r}"
-        raise ConfigError(reason, key="initial", hint="for example --initial 100")
+        reason = f"the initial value of a {model} must be {asked.initial_count}, got {initial!r}"
+        raise ConfigError(reason, key="initial", hint="pass an integer, for example --initial 100")
     return model_for(model, history.ops).make(consistency, initial)
 
 

@@ -64,7 +64,7 @@ def check(
     format = current_format(format)
     if format is not None and format not in FORMAT_DEFINITIONS:
         raise ConfigError(
-            f"there is no format {format}", key="format", hint=f"formats: {', '.join(format_names())}"
+            f"unknown format {format}", key="format", hint=f"choose one of: {', '.join(format_names())}"
         )
     if model is not None:
         _check_names(model, consistency, initial)  # before a long file is read
@@ -83,7 +83,7 @@ def check(
         else:
             history, _ = read_history_text(text, format, deadline=deadline)
     except ReadingTimeoutError as error:
-        unread = Finding("reading", Verdict.UNKNOWN, f"{error.message}; --deadline gives it more time")
+        unread = Finding("reading", Verdict.UNKNOWN, f"{error.message}; allow more time with --deadline")
         return Checked(unread.verdict, (unread,), format, model, consistency, guessed, History(sketch("")))
     try:
         checks = judge(history, model, consistency, deadline, initial=initial)
@@ -97,7 +97,7 @@ def check(
 
 def _model(model: str | None, format: str) -> str:
     if model is None and not (model := FORMAT_DEFINITIONS[format].model):
-        raise ConfigError("is missing", key="--model", hint=f"models: {', '.join(model_names())}")
+        raise ConfigError("is required", key="--model", hint=f"choose one of: {', '.join(model_names())}")
     return model
 
 

@@ -81,7 +81,7 @@ def unexplained(finding: Finding, overload: Overload, history: History | None, u
     if check.slowed is Slowed.RATE:
         slowdown = overload.slowdown()
         return (
-            f"it explains a slowdown of at most {slowdown:.1f}×"
+            f"it accounts for a slowdown of at most {slowdown:.1f}×"
             if (limit - missed) * slowdown < limit
             else ""
         )
@@ -93,7 +93,11 @@ def unexplained(finding: Finding, overload: Overload, history: History | None, u
         delay_s = overload.delay_s(min(limit, RECOVERY_WORK_S), limit + missed, SLOWDOWN_MAX)
     else:
         return ""
-    return f"it explains at most {delay_s:.1f} s of the excess of {missed:.1f} s" if missed > delay_s else ""
+    return (
+        f"it accounts for at most {delay_s:.1f} s of the {missed:.1f} s over the limit"
+        if missed > delay_s
+        else ""
+    )
 
 
 def _too_many_failed(
@@ -110,7 +114,7 @@ def _too_many_failed(
     during = Overload(overload.lateness, history.start_ns, history.end_ns, overload.starved)
     share = unsent + during.delay_s(work_s, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX) / load_s
     missed_share = missed / len(history.ops) if check.slowed is Slowed.ERRORS else missed
-    return f"it explains the failure of at most {share:.1%} of the ops" if missed_share > share else ""
+    return f"it can have made at most {share:.1%} of the operations fail" if missed_share > share else ""
 
 
 def _never_back(overload: Overload, history: History) -> str:
@@ -118,4 +122,6 @@ def _never_back(overload: Overload, history: History) -> str:
     waiting = Overload(overload.lateness, history.end_ns, overload.until_ns)
     waited_s = (waiting.until_ns - waiting.since_ns) / NS_PER_S
     needed_s = RECOVERY_WORK_S + waiting.delay_s(RECOVERY_WORK_S, waited_s, WAKING_SLOWDOWN_MAX)
-    return f"it explains a recovery of at most {needed_s:.0f} s" if waited_s > needed_s else ""
+    return (
+        f"even on this machine, recovery should take at most {needed_s:.0f} s" if waited_s > needed_s else ""
+    )

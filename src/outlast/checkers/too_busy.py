@@ -61,13 +61,11 @@ def too_busy(
     lag_s = lateness.lag_s(start_ns, end_ns)
     reasons = []
     if wanted > WANTED_SHARE_MAX and not _is_starved(faults, start_ns, end_ns):
-        reasons.append(
-            f"programs waited for a core in {wanted:.0%} of the time, at most {WANTED_SHARE_MAX:.0%}"
-        )
+        reasons.append(f"CPU pressure {wanted:.0%}, limit {WANTED_SHARE_MAX:.0%}")
     if stolen > STOLEN_SHARE_MAX:
-        reasons.append(f"{stolen:.0%} of its processor time was stolen, at most {STOLEN_SHARE_MAX:.0%}")
+        reasons.append(f"CPU steal time {stolen:.0%}, limit {STOLEN_SHARE_MAX:.0%}")
     if lag_s > LAG_S_MAX:
-        reasons.append(f"the tool itself came {lag_s:.1f} s late, at most {LAG_S_MAX:g} s")
+        reasons.append(f"Outlast itself stalled for {lag_s:.1f} s, limit {LAG_S_MAX:g} s")
     return f"{TOO_BUSY} ({'; '.join(reasons)})" if reasons else ""
 
 
@@ -192,15 +190,20 @@ class AsPlanned:
         """Judge what the run noted of itself; a pass where it noted nothing. O(ops)."""
         lateness = history.lateness
         if lateness is None or not lateness.samples:
-            return Finding(self.name, Verdict.PASS, "how late the tool was is not known")
+            return Finding(self.name, Verdict.PASS, "Outlast's own delays were not recorded")
         reason = too_busy(lateness, history.faults, lateness.samples[0][0], lateness.samples[-1][0])
         unsent = unsent_share(history)
         wrong = []
         if lateness.fault_late_s > FAULT_LATE_S_MAX:
-            wrong.append(f"a fault came {lateness.fault_late_s:.1f} s late, at most {FAULT_LATE_S_MAX:g} s")
+            wrong.append(
+                f"a fault was injected {lateness.fault_late_s:.1f} s late (limit {FAULT_LATE_S_MAX:g} s)"
+            )
         if unsent > UNSENT_SHARE_MAX and reason:
-            wrong.append(f"{unsent:.0%} of the ops found no client free, at most {UNSENT_SHARE_MAX:.0%}")
+            wrong.append(
+                f"{unsent:.0%} of the operations were not sent because every client was busy (limit "
+                f"{UNSENT_SHARE_MAX:.0%})"
+            )
         if wrong:
             said = "; ".join([reason or TOO_BUSY, *wrong])
             return Finding(self.name, Verdict.INVALID, said, evidence=(Evidence(said),))
-        return Finding(self.name, Verdict.PASS, "faults and ops came at their times")
+        return Finding(self.name, Verdict.PASS, "faults and operations started on schedule")

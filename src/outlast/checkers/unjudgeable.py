@@ -29,19 +29,19 @@ def unjudgeable(ops: Ops, model: str) -> tuple[Verdict, str] | None:
     if dropped is not None and (missed := dropped.acknowledged & (known | set(ops.f_names))):
         return (
             Verdict.UNKNOWN,
-            f"{dropped}, among them a successful :{min(missed)}{_advice(dropped)}",
+            f"{dropped}, including a successful :{min(missed)}{_advice(dropped)}",
         )
     if (index := _first_unknown(ops, definition)) is not None:
         return (
             Verdict.UNKNOWN,
-            f"op {index} calls :{ops.f_names[ops.f[index]]}, which the model {definition.name} does not have "
-            f"(it has {', '.join(sorted(known))}); choose another with --model, or remove such ops",
+            f"op {index} calls :{ops.f_names[ops.f[index]]}, but the {definition.name} model supports only "
+            f"{', '.join(sorted(known))}; choose another model with --model, or remove such operations",
         )
     return None
 
 
 def _advice(dropped: Dropped) -> str:
-    return "; give each client an integer as its :process" if dropped.acknowledged else ""
+    return "; use an integer as the :process of each client" if dropped.acknowledged else ""
 
 
 def _first_unknown(ops: Ops, model: ModelDefinition) -> int | None:

@@ -26,7 +26,7 @@ def value_of(ops: Ops, index: int) -> Any:
     try:
         return json.loads(text)
     except ValueError:
-        raise HistoryError(f"op {index} has a value that is no JSON: {text[:60]!r}") from None
+        raise HistoryError(f"op {index} has a value that is not valid JSON: {text[:60]!r}") from None
 
 
 def acked(ops: Ops, *functions: str) -> I64:
@@ -51,7 +51,7 @@ def list_of(ops: Ops, index: int) -> list[Any]:
     if value is None:
         return []
     if not isinstance(value, list):
-        raise HistoryError(f"op {index} read {str(value)[:60]!r} where a list is due")
+        raise HistoryError(f"op {index}: expected a list, got {str(value)[:60]!r}")
     return value
 
 
@@ -74,4 +74,4 @@ def nothing_to_judge(name: str, ops: Ops) -> Finding | None:
     """Return the finding for a history without client ops: a pass that says so, as Knossos has it."""
     if len(ops):
         return None
-    return Finding(name, Verdict.PASS, "no client operations: nothing to judge")
+    return Finding(name, Verdict.PASS, "no client operations to check")

@@ -52,7 +52,7 @@ def texts(values: Iterable[str | bytes | None]) -> CArray:
     valid = np.fromiter((value is not None for value in encoded), np.bool_, len(encoded))
     offsets = np.concatenate([np.zeros(1, np.int64), np.cumsum(sizes)])
     if offsets[-1] > np.iinfo(np.int32).max:
-        raise OverflowError(f"texts of {offsets[-1]} bytes are more than one Arrow array holds")
+        raise OverflowError(f"{offsets[-1]} bytes of text do not fit in one Arrow array")
     data = b"".join(value for value in encoded if value)
     buffers = [np.packbits(valid, bitorder="little"), offsets.astype(np.int32), data]
     return na.c_array_from_buffers(TEXT, len(encoded), buffers)

@@ -69,6 +69,8 @@ def load_assessment(folder: Path) -> Assessment:
     except ValidationError as error:
         first = error.errors()[0]
         where = ".".join(map(str, ("document", *first["loc"])))
-        raise HistoryError(f"is damaged: {where}: {first['msg']}", file=str(path)) from error
+        raise HistoryError(f"invalid assessment file: {where}: {first['msg']}", file=str(path)) from error
     except ValueError as error:
-        raise HistoryError("is damaged: it holds a number that is not finite", file=str(path)) from error
+        raise HistoryError(
+            "invalid assessment file: it contains a number that is not finite", file=str(path)
+        ) from error

@@ -143,7 +143,7 @@ class CampaignStore(CampaignRows):
             plan["command"] = tuple(plan["command"])
             return cls(folder, CampaignPlan(**plan), *_read_rows(folder / _ROWS))
         except (OSError, ValueError, KeyError, TypeError) as error:
-            raise HistoryError(f"is not a valid campaign: {error}", file=str(path)) from error
+            raise HistoryError(f"not a valid campaign: {error}", file=str(path)) from error
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
@@ -152,7 +152,9 @@ class CampaignStore(CampaignRows):
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except OSError:
-                raise UnavailableError(f"another process runs the campaign {self.folder.name}") from None
+                raise UnavailableError(
+                    f"another process is already running the campaign {self.folder.name}"
+                ) from None
             yield
 
     @property

@@ -79,7 +79,7 @@ def read_changes(folder: Path) -> tuple[StreamEvent, ...]:
     except FileNotFoundError:
         return ()
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
-        raise HistoryError(f"cannot be read as a change stream: {error}", file=str(path)) from error
+        raise HistoryError(f"cannot read the change stream: {error}", file=str(path)) from error
 
 
 if not TYPE_CHECKING:

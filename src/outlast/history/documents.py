@@ -76,7 +76,7 @@ def value_of(kind: type[T], document: Mapping[str, Any], /, **given: object) -> 
         given: Fields that are not read from the document.
     """
     if not isinstance(document, Mapping):
-        raise TypeError(f"a {kind.__name__} is stored as an object, not as {type(document).__name__}")
+        raise TypeError(f"expected an object for {kind.__name__}, got {type(document).__name__}")
     for field in fields(kind):  # type: ignore[arg-type]
         is_required = field.default is MISSING and field.default_factory is MISSING
         if field.name not in given and (is_required or field.name in document):

@@ -28,18 +28,19 @@ def read_envelope(path: Path, kind: str, newest: int) -> dict[str, Any]:
     try:
         stored = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError) as error:
-        raise HistoryError(f"cannot be read: {error}", file=str(path)) from error
+        raise HistoryError(f"cannot read the file: {error}", file=str(path)) from error
     if not isinstance(stored, dict) or stored.get("format") not in (
         f"outlast-{kind}",
         f"{FORMER_NAME}-{kind}",
     ):
-        raise HistoryError(f"is not an Outlast {kind} file", file=str(path))
+        raise HistoryError(f"not an Outlast {kind} file", file=str(path))
     version = stored.get("version")
     if type(version) is not int or version < 1:
-        raise HistoryError(f"has version {version!r}, which is not a format version", file=str(path))
+        raise HistoryError(f"invalid format version {version!r}", file=str(path))
     if version > newest:
         raise HistoryError(
-            f"has version {version} of the {kind} format; Outlast {outlast.__version__} reads up to version {newest}",
+            f"the file uses version {version} of the {kind} format, but Outlast {outlast.__version__} reads only up "
+            f"to version {newest}",
             file=str(path),
             hint="upgrade Outlast to open it",
         )

@@ -12,7 +12,9 @@ from outlast.history.history import FaultRecord
 FAST_FORWARD: Final = "fast_forward"
 """The name of the drill's key, of the entry in a fault's details, and of the check."""
 
-SKIPPED_DETECTION: Final = "fast-forward: detection was skipped; outage and availability are not judged"
+SKIPPED_DETECTION: Final = (
+    "Fast-forward: detection was skipped, so downtime and availability were not checked"
+)
 """What a report on many runs says."""
 
 
@@ -25,9 +27,7 @@ class DetectionSkip(Documented):
     evidence: str
 
     def __str__(self) -> str:
-        return (
-            f"detection of {self.node} {'was' if self.skipped else 'could not be'} skipped: {self.evidence}"
-        )
+        return f"failure detection for {self.node} {'was' if self.skipped else 'could not be'} skipped: {self.evidence}"
 
 
 def detection_skips(faults: Iterable[FaultRecord]) -> list[DetectionSkip]:

@@ -159,7 +159,7 @@ class Said:
     def words(self) -> str:
         """Who said what, how often, in a clause."""
         often = f" ({self.times} times)" if self.times > 1 else ""
-        return f"{self.log} on {self.node} says: {self.text}{often}"
+        return f"{self.log} on {self.node}: {self.text}{often}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,5 +31,5 @@ def load_matrix(folder: Path) -> dict[str, JSON]:
     stored = read_envelope(path, "matrix", VERSION)
     document = stored.get("document")
     if not isinstance(document, dict) or not isinstance(document.get("cells"), list):
-        raise HistoryError("is not an Outlast matrix file", file=str(path))
+        raise HistoryError("not an Outlast matrix file", file=str(path))
     return document

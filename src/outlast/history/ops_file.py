@@ -43,7 +43,7 @@ def write_ops(path: Path, ops: Ops) -> None:
         with atomic_path(path) as new:
             write_ipc(Table.from_batches(batches), new, compression="zstd")
     except Exception as error:  # arro3 raises no narrower class
-        raise HistoryError(f"cannot be written: {error}", file=str(path)) from error
+        raise HistoryError(f"cannot write the file: {error}", file=str(path)) from error
 
 
 def _columns(ops: Ops, named: dict[str, Array], rows: slice) -> dict[str, CArray | Array]:
@@ -63,7 +63,7 @@ def load_ops(path: Path) -> Ops:
         batches = [na.c_array(batch) for batch in read_ipc(path)]
         return _ops([arrow.fields(batch) for batch in batches])
     except Exception as error:  # arro3 raises no narrower class
-        raise HistoryError(f"cannot be read as stored ops: {error}", file=str(path)) from error
+        raise HistoryError(f"cannot read the stored operations: {error}", file=str(path)) from error
 
 
 def _ops(batches: list[dict[str, CArrayView]]) -> Ops:

@@ -72,7 +72,7 @@ class _Recording:
 def recordings(folder: Path) -> list[Path]:
     """Return the folders of the recordings in folder, by name. Raises HistoryError when it is no folder."""
     if not folder.is_dir():
-        raise HistoryError("no such folder of recordings", file=str(folder))
+        raise HistoryError("the recording directory does not exist", file=str(folder))
     return sorted(path.parent for path in folder.glob(f"*/{NAMES_FILE}"))
 
 
@@ -85,7 +85,7 @@ def read_ops(folder: Path) -> Ops:
     """
     recorded = [_read(path)[0] for path in recordings(folder)]
     if not recorded:
-        raise HistoryError("holds no recording", file=str(folder))
+        raise HistoryError("the directory contains no recording", file=str(folder))
     return _merge(recorded)
 
 
@@ -159,7 +159,9 @@ def _count(path: Path, tail: Tail) -> LiveCounts:
         if tail.generations() == generations:
             break
     else:
-        raise HistoryError("is written faster than it can be read", file=str(path / TAIL_FILE))
+        raise HistoryError(
+            "the recording is being written faster than it can be read", file=str(path / TAIL_FILE)
+        )
     rows = np.concatenate([part.rows for part in parts])
     done = rows[rows["tag"] != 0]
     outcomes = np.array([tag[0] for tag in _names(path / NAMES_FILE).tags])[done["tag"]]
@@ -176,7 +178,9 @@ def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, 
         parts = _parts(tail, 0)
         if tail.generations() == generations:
             return parts, generations
-    raise HistoryError("is written faster than it can be read", file=str(path / TAIL_FILE))
+    raise HistoryError(
+        "the recording is being written faster than it can be read", file=str(path / TAIL_FILE)
+    )
 
 
 def _parts(tail: Tail, sealed: int) -> list[_Part]:
@@ -209,7 +213,10 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
     newest = max(generations[1:])
     batches = _batches(path / OPS_FILE, newest - 1)  # a live writer may have sealed our copy meanwhile
     if len(batches) < newest - 2:
-        raise HistoryError(f"ends after {len(batches)} of {newest - 1} batches", file=str(path / OPS_FILE))
+        raise HistoryError(
+            f"the recording is truncated after {len(batches)} of {newest - 1} batches",
+            file=str(path / OPS_FILE),
+        )
     parts = [part for part in parts if part.generation > len(batches)]
     for part in parts:
         part.rows["client"] += tail.first_process
@@ -262,7 +269,9 @@ def _names(path: Path) -> _Names:
                 outcome, node, timeline, error = entry["tag"]
                 names.tags.append((int(outcome), str(node), int(timeline), str(error)))
         except (ValueError, KeyError, TypeError) as error:
-            raise HistoryError(f"is no name of a recording: {error}", file=str(path), line=number) from error
+            raise HistoryError(
+                f"invalid entry in the recording's name table: {error}", file=str(path), line=number
+            ) from error
     return names
 
 

@@ -93,7 +93,9 @@ class Recorder:
         heap_bytes: int = HALF_HEAP_BYTES,
     ) -> None:
         if half_rows <= clients:
-            raise HarnessError(f"a half of {half_rows} rows cannot hold {clients} open ops")
+            raise HarnessError(
+                f"a recorder buffer of {half_rows} rows cannot hold {clients} concurrent operations"
+            )
         self.folder = folder
         try:
             folder.mkdir(parents=True)
@@ -104,7 +106,9 @@ class Recorder:
             self._sink = (folder / OPS_FILE).open("wb")
             self._writer = StreamWriter.from_writable(self._sink)
         except OSError as error:
-            raise HistoryError(f"cannot record there: {error.strerror or error}", file=str(folder)) from error
+            raise HistoryError(
+                f"cannot create the recording: {error.strerror or error}", file=str(folder)
+            ) from error
         self._functions: dict[str, int] = {}
         self._tags: dict[tuple[int, str, int, str], int] = {}
         self._outcomes: list[int] = [_OPEN]
@@ -142,7 +146,9 @@ class Recorder:
         try:
             os.write(self._names_fd, (json.dumps(line) + "\n").encode())
         except OSError as error:
-            raise HistoryError(f"cannot be written: {error}", file=str(self.folder / NAMES_FILE)) from error
+            raise HistoryError(
+                f"cannot write the recording: {error}", file=str(self.folder / NAMES_FILE)
+            ) from error
 
     def invoke(self, client: int, f: int, value: int, at_ns: int, key: int | None = None) -> None:
         """Record that client (0 … clients − 1) is about to send an op. at_ns: monotonic, above 0."""
@@ -241,7 +247,9 @@ class Recorder:
             # No batch may follow one that is missing, since its place is its generation; both halves stay
             # whole.
             self._failed = True
-            raise HistoryError(f"cannot be written: {error}", file=str(self.folder / OPS_FILE)) from error
+            raise HistoryError(
+                f"cannot write the recording: {error}", file=str(self.folder / OPS_FILE)
+            ) from error
 
     def _count(self, used: Rows, generation: int) -> None:
         """Add the sealed ops to the totals for ``live_counts``."""

@@ -35,7 +35,7 @@ def sketch(text: str) -> Ops:
             process, event = int(fields[0]), fields[1]
             key, value = _value(fields[3] if len(fields) > 3 else None)
         except (ValueError, IndexError):
-            raise HistoryError(f"no event: {written.strip()!r}", line=line) from None
+            raise HistoryError(f"not a valid event: {written.strip()!r}", line=line) from None
         f = fields[2] if len(fields) > 2 else asked.get(process, ("", None))[0]
         if event == "invoke" or event in _WHOLE:
             asked[process] = (f, value)
@@ -44,7 +44,7 @@ def sketch(text: str) -> Ops:
             seen = value if len(fields) > 3 else asked.get(process, ("", None))[1]
             pairer.complete(process, (_ENDS | _WHOLE)[event], seen, f=f, line=line)
         elif event != "invoke":
-            raise HistoryError(f"nothing is called {event!r}", line=line)
+            raise HistoryError(f"unknown event type {event!r}", line=line)
     return pairer.ops()
 
 

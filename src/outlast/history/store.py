@@ -138,7 +138,9 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
         )
         return history, value_of(RunDocument, run["document"])
     except (KeyError, TypeError, ValueError) as error:
-        raise HistoryError(f"is no run document: {type(error).__name__}: {error}", file=str(path)) from error
+        raise HistoryError(
+            f"not an Outlast run file: {type(error).__name__}: {error}", file=str(path)
+        ) from error
 
 
 def _load_any_ops(folder: Path) -> Ops:
@@ -184,7 +186,7 @@ def _all_values(final: FinalRead) -> dict[str, I64]:
 def _final(stored: dict[str, Any], values: dict[str, I64]) -> FinalRead:
     missing = [name for name in stored["values"] if name not in values]
     if missing:
-        raise ValueError(f"{_FINAL_FILE} lacks the values of {', '.join(missing)}")
+        raise ValueError(f"{_FINAL_FILE} has no values for {', '.join(missing)}")
     strays = {
         node: {name: values[f"{node}/{name}"] for name in names}
         for node, names in stored.get("strays", {}).items()
@@ -211,7 +213,9 @@ def _read_values(path: Path) -> dict[str, I64]:
         with np.load(path, allow_pickle=False) as stored:
             return {name: stored[name].astype(np.int64) for name in stored.files}
     except (OSError, EOFError, ValueError, BadZipFile) as error:
-        raise HistoryError(f"cannot be read as a final read: {error}", file=str(path)) from error
+        raise HistoryError(
+            f"cannot read the stored result of the final read: {error}", file=str(path)
+        ) from error
 
 
 def _write_json(path: Path, value: dict[str, Any]) -> None:
@@ -221,6 +225,8 @@ def _write_json(path: Path, value: dict[str, Any]) -> None:
 def _read_json(path: Path) -> dict[str, Any]:
     if not path.exists():
         raise HistoryError(
-            "no such file", file=str(path), hint="a run that was stopped before its end has no run document"
+            "no such file",
+            file=str(path),
+            hint="repeat the run; this file is missing if the run was stopped before it finished",
         )
     return read_envelope(path, "run", FORMAT_VERSION)

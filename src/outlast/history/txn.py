@@ -113,7 +113,7 @@ def _flatten(ops: Ops, flat: _Flat) -> Txns:
     strange = np.flatnonzero(np.not_equal(ops.value, NONE))
     if len(strange):
         index = int(strange[0])
-        raise HistoryError(f"op {index} is no transaction: its value is {int(ops.value[index])}")
+        raise HistoryError(f"op {index} is not a transaction: its value is {int(ops.value[index])}")
     texts = ops.payload if ops.payload is not None else [None] * len(ops)
     for begin, end in _chunks(texts):
         chunk = texts[begin:end]
@@ -149,7 +149,7 @@ def _one(text: str | None, number: int) -> Any:
     try:
         return json.loads(text or "[]")
     except ValueError:
-        raise HistoryError(f"op {number} is no transaction: {str(text)[:60]!r}") from None
+        raise HistoryError(f"op {number} is not a transaction: {str(text)[:60]!r}") from None
 
 
 class _Flat:
@@ -204,7 +204,7 @@ class _Flat:
                     self.keys.append(codes.setdefault(label, len(codes)))
             except (TypeError, ValueError, KeyError) as error:
                 shown = json.dumps(mops)[:80]
-                raise HistoryError(f"op {begin + offset} is no transaction: {shown}: {error}") from None
+                raise HistoryError(f"op {begin + offset} is not a transaction: {shown}: {error}") from None
 
     def _value(self, value: Any) -> None:
         if type(value) is int and self.value_codes is None and abs(value) < -NONE:
@@ -218,7 +218,7 @@ class _Flat:
 
     def _list(self, value: Any) -> None:
         if isinstance(value, str | dict):
-            raise ValueError("a read gives a list")
+            raise ValueError("a read must return a list")
         before = len(self.elements)
         if self.value_codes is None:
             try:

@@ -17,6 +17,22 @@ def rounded_seconds(seconds: float) -> str:
     return f"{seconds:,.1f} s"
 
 
+def seconds_beside(seconds: float, limit: float | None) -> str:
+    """Return a rounded time, with more digits if rounding would put it on the wrong side of its maximum."""
+    if limit is not None and seconds >= 0.095 and (round(seconds, 1) > limit) != (seconds > limit):
+        return f"{seconds:,.3f} s"
+    return rounded_seconds(seconds)
+
+
+def percent_beside(share: float, limit: float) -> str:
+    """Return ``99.2%``, with more digits if rounding would put it on the wrong side of its minimum or make it 100%."""
+    for digits in range(1, 6):
+        rounded = round(share, digits + 2)
+        if (rounded < limit) == (share < limit) and (rounded < 1) == (share < 1):
+            break
+    return f"{share:.{digits}%}"
+
+
 def joined(items: Sequence[str]) -> str:
     """Return ``a``, ``a and b`` or ``a, b and c``."""
     return " and ".join(filter(None, [", ".join(items[:-1]), *items[-1:]]))

@@ -12,7 +12,7 @@ from outlast.checkers.transactions.glossary import meaning
 from outlast.history.documents import Documented, document_of
 from outlast.history.history import JSON
 
-NOT_JUDGED: Final = "not judged"
+NOT_JUDGED: Final = "not checked"
 
 
 @dataclass(frozen=True, slots=True)

@@ -104,7 +104,7 @@ def _workload(out: Lines, run: RunReport) -> None:
     if run.availability is not None:
         # Rounded down, so that a run with downtime never shows 100%.
         share = f"{int(round(run.availability * 10_000, 6)) / 100:g}%"
-        out.field("Availability", share + (" (not judged)" if run.fast_forward else ""))
+        out.field("Availability", share + (" (not checked)" if run.fast_forward else ""))
     out.field("Duration", run.load_end.summary if run.load_end else "")
     for number, refusal in enumerate(run.refused[:REFUSALS_MAX]):
         out.field("" if number else "Errors", _refusal(refusal))

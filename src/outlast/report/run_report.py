@@ -198,7 +198,7 @@ class RunReport:
             return ""
         unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)
         names = dict.fromkeys(("outage_s", "availability", *unjudged))
-        return f"Fast-forward: detection was skipped, so these were not judged: {', '.join(names)}"
+        return f"Fast-forward: detection was skipped, so these were not checked: {', '.join(names)}"
 
     def check(self, name: str) -> CheckResult | None:
         """Return a check's result, None when there was no such check."""

@@ -12,7 +12,7 @@ from typing import Final
 from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes.cause import Cause, QuotedLine
 from outlast.history.history import JSON
-from outlast.history.wording import joined, plural, rounded_seconds
+from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import RunReport
 
@@ -20,7 +20,7 @@ NOT_MEASURED: Final = "not measured"
 _LOSS_CHECKS: Final = ("lost_writes", "restorable")
 _WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
 _DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
-_OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
+OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +184,7 @@ def _failure(check: CheckResult) -> str:
     if check.name == "outage" and value is not None and limit is not None:
         if _details(check).get("ended") is False:
             return f"The cluster did not recover: it was still unavailable after {rounded_seconds(value)}."
-        return f"Downtime was {_beside(value, limit)}, over the limit of {_limit_seconds(limit)}."
+        return f"Downtime was {seconds_beside(value, limit)}, over the limit of {_limit_seconds(limit)}."
     return _sentence(f"The {check.name} check failed: {check.summary}")
 
 
@@ -216,11 +216,11 @@ def _downtime(run: RunReport, check: CheckResult | None) -> Statement:
     if check is None or (outage_s := _number(check.value)) is None:
         return _unmeasured(label, check)
     limit = _number(check.limit)
-    value = _beside(outage_s, limit)
+    value = seconds_beside(outage_s, limit)
     phases = run.outage.to_document()
     parts = [
         f"{name} {seconds:.1f} s"
-        for key, name in _OUTAGE_PHASES.items()
+        for key, name in OUTAGE_PHASES.items()
         if (seconds := _number(phases[key])) is not None
     ]
     if _details(check).get("ended") is False:
@@ -245,7 +245,7 @@ def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
         both = next((period for period in run.two_primaries if len(period.committed or ()) == 2), None)
         detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
         return Statement(
-            label, _beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict
+            label, seconds_beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict
         )
     if check.verdict is not Verdict.PASS:
         return Statement(label, "none found", check.summary, stated, check.verdict)
@@ -284,8 +284,9 @@ def _suggestions(run: RunReport, cause: Cause) -> tuple[Suggestion, ...]:
     settings = [_assignment(key, value) for key, value in cause.change.settings.items()]
     advice = f"Set {joined(settings)}."
     if cause.remedy:
-        is_stated = all(setting in cause.remedy for setting in settings)
-        advice = cause.remedy if is_stated else f"{cause.remedy} For this cluster, set {joined(settings)}."
+        unstated = [setting for setting in settings if setting not in cause.remedy]
+        also = "" if unstated == settings else "also "
+        advice = cause.remedy + (f" For this cluster, {also}set {joined(unstated)}." if unstated else "")
     return (Suggestion(advice, cause.change.cost, _rerun(run.replay, settings)),)
 
 
@@ -323,13 +324,6 @@ def _where_to_look(run: RunReport, check: CheckResult) -> str:
     if check.cause is None:
         return f"This run has no recorded cause. Run `outlast check {name}` to look for one."
     return f"The cause of the {check.name} failure was not identified. Read the logs in {run.store}{when}."
-
-
-def _beside(seconds: float, limit: float | None) -> str:
-    """Return a time rounded for people, but never so far that it appears on the wrong side of its limit."""
-    if limit is not None and seconds >= 0.095 and (round(seconds, 1) > limit) != (seconds > limit):
-        return f"{seconds:,.3f} s"
-    return rounded_seconds(seconds)
 
 
 def _limit_seconds(limit: float) -> str:

@@ -46,7 +46,7 @@ def test_figures_are_the_jsons(open_page: OpenPage, page_file: tuple[Path, dict[
     run = page_file[1]
     for name in ("outage_s", "acked_lost", "two_writers_s", "availability", "rejoin_s"):
         assert float(page.locator(f"#figure-{name}").get_attribute("value")) == run[name], name
-    assert page.locator("#figure-acked_lost").inner_text() == f"{run['acked_lost']:,}"
+    assert page.locator("#figure-acked_lost").inner_text() == f"{run['acked_lost']:,} writes"
     assert run["verdict"] == "fail"
     assert page.locator(".result .verdict").inner_text().split()[-1].lower() == "fail"
 
@@ -57,9 +57,9 @@ def test_a_reader_learns_which_writes_were_lost_when_and_why(
     text = open_page(page_file[0]).locator("#lost").inner_text()
     lost = page_file[1]["acked_lost"]
     assert f"{lost} writes that pg-node-1 acknowledged" in text
-    assert f"acknowledged from {FAULT_S:.0f}." in text
-    assert "the server waited for no standby: replication was asynchronous" in text
-    assert "branched off at" in text
+    assert f"Acknowledged from {FAULT_S:.0f}." in text
+    assert "Replication was asynchronous, so the server did not wait for a standby" in text
+    assert "forked at" in text
 
 
 @pytest.mark.parametrize("zoomed", [False, True])
@@ -105,7 +105,7 @@ def test_it_can_be_zoomed_by_mouse_and_keyboard(
     page.mouse.move(plot["x"] + plot["width"] * 0.25, plot["y"] + 20)
     page.mouse.down()
     page.mouse.move(plot["x"] + plot["width"] * 0.5, plot["y"] + 20, steps=4)
-    assert "refused" in page.locator(".readout").inner_text()
+    assert "failed" in page.locator(".readout").inner_text()
     page.mouse.up()
     page.wait_for_selector('#chart-run[style*="--zw: 4"], #chart-run[style*="--zw: 39"]')
     page.locator("#chart-run").press("0")
@@ -118,6 +118,7 @@ def test_a_single_operation_can_be_found_under_the_pointer(
     page = open_page(page_file[0])
     page.wait_for_selector("html[data-operations]")
     page.get_by_role("button", name="lost writes").click()
+    page.get_by_role("button", name="latency and lag").click()
     words = page.locator("#chart-run .pick")
     page.locator("#chart-run canvas").scroll_into_view_if_needed()
     box = page.locator("#chart-run canvas").bounding_box()
@@ -240,7 +241,7 @@ def test_an_op_that_fits_nowhere_is_drawn_among_the_others(open_page: OpenPage, 
     page = open_page(tmp_path / "run.html")
     culprit = page.locator(".intervals .culprit")
     assert culprit.count() == 1
-    assert "read 1 — fits nowhere" in culprit.inner_text()
+    assert "read 1 (cannot be linearized)" in culprit.inner_text()
 
 
 def test_several_runs_stand_side_by_side(open_page: OpenPage, axe: str, tmp_path: Path) -> None:
@@ -307,12 +308,12 @@ def test_a_matrix_shows_each_cell_beside_its_model(open_page: OpenPage, axe: str
     write_matrix_page(tmp_path / "matrix.html", report, [(load_run(folder), folder)])
     page = open_page(tmp_path / "matrix.html")
     shown = page.locator(".cells td").first
-    assert "4.500 s (3 runs: 4.00–6.00)" in shown.inner_text()
+    assert "4.5 s (3 runs: 4.00–6.00)" in shown.inner_text()
     strip, median = shown.locator(".allowed").bounding_box(), shown.locator(".median").bounding_box()
     assert median["x"] == pytest.approx(strip["x"] + strip["width"] / 2, abs=2)
     assert HOSTILE in page.locator(".cells td").nth(1).inner_text()
     assert page.evaluate("window.bad") is None
-    assert "1 of its runs are not stored here" in page.locator("main").inner_text()
+    assert "1 run is no longer stored" in page.locator("main").inner_text()
     assert page.locator("#run-1-acked_lost").count() == 1
     assert serious(page, axe) == []
 

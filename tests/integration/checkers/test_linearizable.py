@@ -172,7 +172,7 @@ def test_keys_are_independent_and_so_are_jepsens_tuples() -> None:
 
 def test_history_without_client_ops_is_a_pass_that_says_so() -> None:
     finding = check(read_jepsen_edn("{:process :nemesis :type :info :f :start}"))
-    assert (finding.verdict, finding.summary) == ("pass", "no client operations: nothing to judge")
+    assert (finding.verdict, finding.summary) == ("pass", "no client operations to check")
 
 
 def test_unknown_function_is_no_verdict() -> None:
@@ -209,7 +209,7 @@ def test_deadline_and_memory_give_unknown_with_what_was_searched() -> None:
     ops = sketch("\n".join(f"{p} invoke add {2 << p}" for p in range(24)) + f"\n95 does read {(2 << 23) + 1}")
     late = check(ops, "counter", timeout_s=0.3)
     assert late.verdict == "unknown"
-    assert "the deadline passed after" in late.summary
+    assert "the check timed out after" in late.summary
     small = Linearizable("counter", memory_bytes_max=1 << 20).check(History(ops), deadline_ns(20))
     assert small.verdict == "unknown"
     assert "memory limit of 1 MiB" in small.summary

@@ -33,7 +33,7 @@ def test_a_hundred_clients_on_one_object_are_decided_without_search(model: str, 
     finding = check(crashed(distinct_history(model, 10_000), share), model)
     assert finding.verdict == "pass"
     assert "configurations" not in finding.summary
-    assert "each" in finding.summary
+    assert "unique" in finding.summary
 
 
 def test_a_stale_read_among_a_hundred_clients_is_found() -> None:
@@ -71,7 +71,7 @@ def test_a_value_that_nobody_wrote_is_found_by_looking(model: str, history: str)
     crowd = "\n".join(f"{p} invoke {asks} {100 + p // 2}" for p in range(10, 58))
     finding = check(sketch(f"{crowd}\n{history}"), model)
     assert finding.verdict == "fail"
-    assert "9, which nobody" in finding.summary
+    assert "9, which no operation" in finding.summary or "9, which was never added" in finding.summary
 
 
 def test_thirty_clients_on_a_set_are_decided_without_search() -> None:
@@ -98,7 +98,7 @@ def test_thirty_clients_on_a_set_are_decided_without_search() -> None:
 
 def test_a_chain_of_compare_and_sets_is_one_value() -> None:
     chain = "0 does write 1\n1 invoke cas [1, 2]\n2 invoke cas [2, 3]\n3 does read {}\n1 ok\n2 ok"
-    assert "zones" in check(sketch(chain.format(3)), "cas-register").summary
+    assert "zone test" in check(sketch(chain.format(3)), "cas-register").summary
     assert check(sketch(chain.format(3)), "cas-register").verdict == "pass"
     assert check(sketch(chain.format(3) + "\n4 does read 2"), "cas-register").verdict == "fail"
     assert check(sketch(chain.format(3) + "\n4 does cas [1, 5]"), "cas-register").verdict == "fail"
@@ -153,7 +153,7 @@ def test_the_memory_limit_counts_what_states_take() -> None:
     )
     assert finding.verdict == "unknown"
     assert "memory limit of 8 MiB" in finding.summary
-    configurations = int(finding.summary.split("after ")[1].split()[0])
+    configurations = int(finding.summary.split("after ")[1].split()[0].replace(",", ""))
     assert configurations < (8 << 20) // 400
 
 

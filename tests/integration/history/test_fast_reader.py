@@ -164,8 +164,8 @@ def test_only_odd_events_and_the_last_are_read_one_by_one(syntax: Syntax, text: 
 @pytest.mark.parametrize(
     ("end", "message"),
     [
-        ("{:type :invoke, :f", "history:5001: the { is never closed: the file is cut short"),
-        ("{:type :ok, :process 7}", "history:5001: process 7 completes an op that it never invoked"),
+        ("{:type :invoke, :f", "history:5001: unexpected end of file: the { is never closed"),
+        ("{:type :ok, :process 7}", "history:5001: process 7 completes an operation that it never invoked"),
     ],
 )
 def test_an_error_at_the_end_does_not_need_a_second_reading(end: str, message: str) -> None:

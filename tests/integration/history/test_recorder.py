@@ -159,14 +159,16 @@ def test_a_missing_batch_is_an_error_and_not_a_shorter_history(tmp_path: Path) -
     recorder = Recorder(tmp_path / "w0", clients=3, half_rows=16)
     record(recorder, 200)
     os.truncate(tmp_path / "w0" / OPS_FILE, 900)
-    with pytest.raises(HistoryError, match=r"w0/ops\.arrow: ends after . of 1. batches"):
+    with pytest.raises(
+        HistoryError, match=r"w0/ops\.arrow: the recording is truncated after . of 1. batches"
+    ):
         read_ops(tmp_path)
 
 
 def test_what_is_no_recording_is_an_error_that_names_the_file(tmp_path: Path) -> None:
-    with pytest.raises(HistoryError, match="no such folder"):
+    with pytest.raises(HistoryError, match="directory does not exist"):
         read_ops(tmp_path / "none")
-    with pytest.raises(HistoryError, match="holds no recording"):
+    with pytest.raises(HistoryError, match="contains no recording"):
         read_ops(tmp_path)
     with Recorder(tmp_path / "w0", clients=1) as recorder:
         recorder.function("append")
@@ -184,7 +186,7 @@ def test_a_full_disk_is_an_error_and_loses_nothing(tmp_path: Path) -> None:
     handler = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     resource.setrlimit(resource.RLIMIT_FSIZE, ((tmp_path / "w0" / OPS_FILE).stat().st_size + 100, limits[1]))
     try:
-        with pytest.raises(HistoryError, match=r"ops\.arrow: cannot be written"):
+        with pytest.raises(HistoryError, match=r"ops\.arrow: cannot write"):
             record(recorder, 100, start_ns=100_000)
         recorder.close()
     finally:

@@ -60,7 +60,7 @@ def test_lines_that_tell_of_operations_are_recorded(tmp_path: Path) -> None:
     )
     verdict, summary = ended(history)
     assert verdict is Verdict.PASS
-    assert "2 operations done and 1 failed" in summary
+    assert "2 successful operations and 1 failure" in summary
 
 
 def test_a_program_that_fails_fails_with_its_last_words(tmp_path: Path) -> None:
@@ -122,4 +122,4 @@ def test_attempts_overlap_and_are_recorded_with_id_outcome_and_error(tmp_path: P
 
 def test_attempts_that_never_end_do_not_crowd_out_later_ones(tmp_path: Path) -> None:
     history = ran(tmp_path, "for n in range(1000): print('invoke', n)\nprint('ok 999')")
-    assert "1 operations done and 999 failed" in ended(history)[1]
+    assert "1 successful operation and 999 failures" in ended(history)[1]

@@ -125,7 +125,7 @@ def test_a_broken_rule_does_not_cost_the_finding() -> None:
     finding = Diagnostician([broken]).explained(Outage("append", 5).check(history, 0), history)
     assert finding.verdict is Verdict.FAIL
     assert finding.cause is not None
-    assert finding.cause.sentence.startswith("cause not identified (the search crashed: KeyError")
+    assert finding.cause.sentence.startswith("cause not identified (the log analysis crashed: KeyError")
 
 
 @pytest.mark.parametrize("system", system_names())
@@ -157,7 +157,7 @@ def test_every_report_of_a_stored_run_has_the_cause_then_the_lines_then_the_reme
     print_run(Console(file=terminal, width=300), report)
     write_page(tmp_path / "run.html", [(stored, tmp_path)])
     page = (
-        (tmp_path / "run.html").read_text().partition('<section id="checks">')[2].partition("</section>")[0]
+        (tmp_path / "run.html").read_text().partition('<section id="cause">')[2].partition("</section>")[0]
     )
     failure = ElementTree.fromstring(junit([report])).findtext(".//failure")
     checks = terminal.getvalue().partition("\nChecks\n")[2]

@@ -33,7 +33,7 @@ def test_outage_and_availability_are_measured_and_shown_as_not_judged() -> None:
     findings = judged(Story(FAILOVER))
     outage = findings["outage"]
     assert (outage.verdict, outage.limit, round(outage.value)) == (Verdict.PASS, None, 3)
-    assert "not judged against its limit of 1" in outage.summary
+    assert "not checked against its limit of 1" in outage.summary
     assert [name for name, finding in findings.items() if not finding.judged] == ["outage", "availability"]
     report = run_of("d", "pass", *map(CheckResult.of, findings.values()), fast_forward=True)
     assert junit([report]).count("<skipped ") == tap([report]).count("# SKIP") == 2

@@ -31,7 +31,7 @@ NEMESIS = "{:process :nemesis :type :info :f :start}\n"
 def test_a_history_whose_events_were_all_dropped_is_invalid(model: str) -> None:
     checked = outlast.check(history("write 1", "read 2", process=":c0"), model=model)
     assert checked.verdict == "invalid"
-    assert "4 events were dropped (4 of process :c0, which is not a client)" in checked.checks[0].summary
+    assert "4 events were dropped (4 from process :c0, which is not a client)" in checked.checks[0].summary
 
 
 def test_a_console_log_without_a_client_is_invalid() -> None:
@@ -42,7 +42,7 @@ def test_a_console_log_without_a_client_is_invalid() -> None:
 def test_dropped_events_of_a_nemesis_are_counted_and_the_rest_is_judged() -> None:
     checked = outlast.check(NEMESIS + history("write 1", "read 1"), model="register")
     assert checked.verdict == "pass"
-    assert "1 event was dropped (1 of process :nemesis" in checked.checks[0].summary
+    assert "1 event was dropped (1 from process :nemesis" in checked.checks[0].summary
 
 
 @pytest.mark.parametrize("read", ["read 1", "read 2"])
@@ -133,7 +133,7 @@ def test_messages_tell_a_number_from_a_string(model: str) -> None:
 
 def test_a_counter_that_reads_a_string_shows_its_quotes() -> None:
     bounds = outlast.check(history("add 4", 'read "4"'), model="counter").checks[0]
-    assert 'read "4"; between 4 and 4' in bounds.summary
+    assert 'read "4", expected a value between 4 and 4' in bounds.summary
 
 
 def test_keys_and_processes_that_look_alike_have_different_names() -> None:

@@ -57,7 +57,7 @@ def test_an_interval_that_holds_the_limit_decides_nothing() -> None:
     levels = np.random.default_rng(1).normal(100, 10, 25)
     found = judge(sampled("n1", lambda second: float(levels[second // 100])))
     assert found.verdict is Verdict.UNKNOWN
-    assert "a longer run" in found.summary
+    assert "run for longer" in found.summary
 
 
 @pytest.mark.parametrize("curve", [lambda _: 50, lambda second: second])

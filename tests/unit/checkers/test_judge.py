@@ -56,9 +56,9 @@ def test_every_level_is_taken(consistency: str) -> None:
 
 def test_unknown_names_are_refused() -> None:
     history = History(sketch(""))
-    with pytest.raises(ConfigError, match="no model heap"):
+    with pytest.raises(ConfigError, match="unknown model heap"):
         judge(history, "heap", deadline=deadline_ns(10))
-    with pytest.raises(ConfigError, match="no consistency eventual"):
+    with pytest.raises(ConfigError, match="unknown consistency level eventual"):
         judge(history, "register", "eventual", deadline=deadline_ns(10))
 
 
@@ -117,7 +117,7 @@ def test_a_history_may_begin_with_another_value(model: str, text: str, initial: 
 
 
 def test_an_initial_value_is_refused_where_there_is_none() -> None:
-    with pytest.raises(ConfigError, match="a mutex has no initial value"):
+    with pytest.raises(ConfigError, match="the mutex model has no initial value"):
         judge(History(sketch("")), "mutex", initial=1)
 
 

@@ -101,5 +101,5 @@ def test_consumers_that_subscribe_may_be_moved() -> None:
 
 @pytest.mark.parametrize("mop", ["[:send x]", "[:poll {x [[a b]]}]", "[:take x]", "3", "[:poll [1]]"])
 def test_what_is_no_queue_is_refused(mop: str) -> None:
-    with pytest.raises(HistoryError, match="op 0 is no txn of a queue of Kafka"):
+    with pytest.raises(HistoryError, match="op 0 is not a valid Kafka txn"):
         anomalies(f"0 {mop}")

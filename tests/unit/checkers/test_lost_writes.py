@@ -104,10 +104,10 @@ def test_what_the_server_waited_for_later_is_no_cause() -> None:
 
 
 def test_the_node_that_still_has_the_row_is_named() -> None:
-    assert "still lies on n3" in lost_one(strays={"n3": [5, 100]}).evidence[0].message
-    assert "may still lie on n1" in lost_one(missing=("n1",)).evidence[0].message
-    assert "no node that answers; n3 did not" in lost_one(missing=("n3",)).evidence[0].message
-    assert "on no node any more" in lost_one(strays={"n3": [5]}).evidence[0].message
+    assert "is still on n3" in lost_one(strays={"n3": [5, 100]}).evidence[0].message
+    assert "may still be on n1" in lost_one(missing=("n1",)).evidence[0].message
+    assert "no reachable node has the data (unreachable: n3)" in lost_one(missing=("n3",)).evidence[0].message
+    assert "no node has the data any more" in lost_one(strays={"n3": [5]}).evidence[0].message
 
 
 def test_a_value_that_failed_and_was_then_acknowledged_may_be_there() -> None:
@@ -182,7 +182,10 @@ def test_what_every_node_lost_with_its_power_though_fsync_was_on_was_acknowledge
     """etcd#14370: a member alone acknowledges while it still writes its log."""
     found = power_lost("sync", synced=True, timeline=0, node="")
     assert found.summary.endswith("cause: before-sync (1)")
-    assert "acknowledged before it was on a disk, though fsync was on" in found.evidence[0].message
+    assert (
+        "fsync was on, but the commit was acknowledged before it reached the disk"
+        in found.evidence[0].message
+    )
 
 
 def test_where_clients_know_no_timeline_a_loss_is_told_without_one_and_by_its_offset() -> None:
@@ -195,7 +198,9 @@ def test_where_clients_know_no_timeline_a_loss_is_told_without_one_and_by_its_of
 def test_a_row_without_a_value_of_ours_is_told_without_its_sentinel() -> None:
     finding = LostWrites().check(Story(steady(0, 1), values=[*range(10), -1]).history(), 0)
     assert finding.anomalies == {"phantom": 1}
-    assert finding.evidence[0].message == "a row that holds no value of append is there and nobody wrote it"
+    assert (
+        finding.evidence[0].message == "a row without a valid append value is present, but no client wrote it"
+    )
 
 
 def test_a_lost_row_of_the_soak_is_named_by_the_id_that_it_had() -> None:

@@ -38,20 +38,20 @@ def test_a_level_an_initial_value_and_a_deadline_are_taken() -> None:
 
 
 def test_what_makes_no_sense_is_an_error_that_names_it(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="no format csv"):
+    with pytest.raises(ConfigError, match="unknown format csv"):
         outlast.check(SOUND, "csv", "register")
-    with pytest.raises(ConfigError, match="no model heap"):
+    with pytest.raises(ConfigError, match="unknown model heap"):
         outlast.check("nowhere.edn", model="heap")
-    with pytest.raises(ConfigError, match="--model: is missing"):
+    with pytest.raises(ConfigError, match="--model: is required"):
         outlast.check(SOUND)
-    with pytest.raises(HistoryError, match=r"nowhere\.edn: cannot be read"):
+    with pytest.raises(HistoryError, match=r"nowhere\.edn: cannot read"):
         outlast.check("nowhere.edn", model="register")
     with pytest.raises(HistoryError, match="line 3: process 0 completes"):
         outlast.check(SOUND + "{:process 0, :type :ok, :f :write}", model="register")
-    with pytest.raises(HistoryError, match="looks like no history"):
+    with pytest.raises(HistoryError, match="cannot detect the history format"):
         outlast.check("what is\nthis", model="register")
-    with pytest.raises(HistoryError, match="dbcop is read from a file"):
+    with pytest.raises(HistoryError, match="dbcop format must be read from a file"):
         outlast.check("what is\nthis", "dbcop")
     (tmp_path / "h.edn").write_text(SOUND)
-    with pytest.raises(HistoryError, match=r"h\.edn: op 0 is no transaction"):
+    with pytest.raises(HistoryError, match=r"h\.edn: op 0 is not a transaction"):
         outlast.check(tmp_path / "h.edn", model="list-append")

@@ -144,7 +144,7 @@ def test_an_outage_that_was_not_over_is_a_lower_bound_and_never_passes() -> None
     finding = Outage(limit=30).check(history, 0)
     assert finding.verdict is Verdict.UNKNOWN
     assert finding.value == pytest.approx(4)
-    assert "at least 4.000 s" in finding.summary
+    assert "at least 4.0 s" in finding.summary
     assert Outage().check(history, 0).verdict is Verdict.UNKNOWN
 
 
@@ -153,7 +153,7 @@ def test_a_second_outage_that_was_not_over_keeps_a_first_one_from_passing() -> N
     finding = Outage(limit=30).check(Story(rows, faults=[fault(1), fault(9)]).history(), 0)
     assert finding.verdict is Verdict.UNKNOWN
     assert finding.value == pytest.approx(5.001)
-    assert "at least 1.000 s" in finding.summary
+    assert "at least 1.0 s" in finding.summary
 
 
 def test_an_ack_after_the_load_had_ended_says_when_the_outage_was_over() -> None:

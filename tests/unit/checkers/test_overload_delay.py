@@ -56,7 +56,7 @@ def test_an_outage_is_excused_as_far_as_the_work_in_it_can_be_slowed(
 
 def test_a_failure_on_a_busy_machine_says_how_much_overload_explains() -> None:
     summary = judged(outage(36, 26), busy(0.6)).summary
-    assert "overload is not the cause: it explains at most 3.0 s of the excess of 10." in summary
+    assert "overload is not the cause: it accounts for at most 3.0 s of the 10." in summary
     assert TOO_BUSY not in summary
 
 

@@ -23,7 +23,10 @@ def test_the_highest_priority_passes() -> None:
 
 
 def test_a_lower_priority_fails_and_is_named() -> None:
-    assert judged(seen(9, "c", "primary", 2)) == (Verdict.FAIL, "c (80) was promoted before b (90)")
+    assert judged(seen(9, "c", "primary", 2)) == (
+        Verdict.FAIL,
+        "c (priority 80) was promoted instead of b (priority 90)",
+    )
 
 
 def test_no_promotion_is_no_proof() -> None:

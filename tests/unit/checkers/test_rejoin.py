@@ -113,7 +113,7 @@ def test_after_a_partition_a_system_gets_the_time_that_its_own_time_outs_take_an
     )
     finding = Rejoin(5, relink_s=5).check(cut, 0)
     assert (finding.verdict, finding.limit) == (Verdict.PASS, 10)
-    assert "asked: 5 s; the system may take 5 s more" in finding.summary
+    assert "the limit is 5 s, plus 5 s" in finding.summary
     assert Rejoin(5).check(cut, 0).verdict is Verdict.FAIL
     killed = Rejoin(5, relink_s=5).check(told(*back), 0)
     assert (killed.verdict, killed.limit) == (Verdict.FAIL, 5)

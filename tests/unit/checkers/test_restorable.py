@@ -27,7 +27,7 @@ def restored(values: list[int], rows: list[Row] = ROWS, *, instant: float | None
 def test_all_of_before_and_nothing_of_later_passes() -> None:
     finding = Restorable().check(restored(list(range(20))), 0)
     assert (finding.verdict, finding.value, finding.anomalies) == (Verdict.PASS, 0, {})
-    assert "20 of 20 writes acknowledged by 2.000 s are there, 0 of 20 of later" in finding.summary
+    assert "20 of 20 writes acknowledged by 2.0 s, and 0 of 20 later writes" in finding.summary
 
 
 def test_a_write_acknowledged_before_the_instant_and_missing_is_lost() -> None:

@@ -84,7 +84,7 @@ def test_acks_of_which_some_name_no_timeline_pass_nothing() -> None:
     rows = [*steady(0, 2), Row(500, 3, node="n2", timeline=0)]
     finding = SplitBrain().check(Story(rows).history(), 0)
     assert finding.verdict is Verdict.UNKNOWN
-    assert "1 acknowledgements name no timeline" in finding.summary
+    assert "1 write reported no timeline" in finding.summary
 
 
 def test_an_ack_without_a_timeline_between_two_of_another_node_on_one_was_a_second_writer() -> None:
@@ -92,5 +92,5 @@ def test_an_ack_without_a_timeline_between_two_of_another_node_on_one_was_a_seco
     finding = SplitBrain().check(Story(rows).history(), 0)
     assert (finding.verdict, finding.anomalies) == (Verdict.FAIL, {"between": 1})
     assert finding.evidence[0].message == (
-        "n2 acknowledged 500 between 0 and 39, which n1 acknowledged on timeline 1"
+        "n2 acknowledged write 500 between writes 0 and 39, which n1 acknowledged on timeline 1"
     )

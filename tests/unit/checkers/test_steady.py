@@ -52,7 +52,7 @@ def led(*leaders: tuple[float, str, int], end: float = 10) -> History:
 def test_a_change_of_leader_is_shown_with_who_came_after_whom() -> None:
     found = LeaderChanges(1, 5).check(led((0, "n1", 1), (4, "n2", 2)), 0)
     assert (found.verdict, found.value) == (Verdict.PASS, 1)
-    assert found.evidence[0].message == "n2 leads from 4.000 s on, after n1"
+    assert found.evidence[0].message == "n2 took over from n1 at 4.0 s"
 
 
 def test_a_primary_that_only_came_back_is_no_failover() -> None:
@@ -63,13 +63,13 @@ def test_a_primary_that_only_came_back_is_no_failover() -> None:
 def test_a_load_too_short_for_a_failover_proves_nothing_of_one() -> None:
     found = LeaderChanges(1, 30).check(led((0, "n1", 1)), 0)
     assert found.verdict == Verdict.INVALID
-    assert "the load ended 8.0 s after the first fault, and a failover may take 30 s" in found.summary
+    assert "the workload ended 8.0 s after the first fault, but a failover may take 30 s" in found.summary
 
 
 def test_a_limit_of_no_changes_fails_on_one_however_short_the_load() -> None:
     found = LeaderChanges(0, 30).check(led((0, "n1", 1), (4, "n2", 2)), 0)
     assert (found.verdict, found.margin) == (Verdict.FAIL, -1)
-    assert found.summary == "1 change of leader, none wanted"
+    assert found.summary == "1 leader change, expected none"
     assert LeaderChanges(0, 30).check(led((0, "n1", 1), (4, "n1", 2)), 0).verdict == Verdict.PASS
 
 

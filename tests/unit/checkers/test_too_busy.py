@@ -46,7 +46,7 @@ def test_an_outage_over_its_limit_on_a_busy_machine_is_invalid_with_the_figures(
     late = judged(found, BUSY)
     assert late.verdict is Verdict.INVALID
     assert late.summary.startswith(
-        "this machine was too busy (programs waited for a core in 90% of the time, at most 50%): out for"
+        "this machine was too busy (CPU pressure 90%, limit 50%): 6.0 s of downtime"
     )
     assert (late.value, late.limit) == (found.value, found.limit)
 
@@ -106,9 +106,9 @@ def test_a_rejoin_that_another_fault_held_up_for_longer_than_the_limit_is_late_o
 
 
 def test_stolen_time_and_our_own_lag_count_too() -> None:
-    assert "30% of its processor time was stolen" in too_busy(watched(0, 0.3), (), s(0), s(10))
+    assert "CPU steal time 30%" in too_busy(watched(0, 0.3), (), s(0), s(10))
     lagged = replace(QUIET, lags=((s(5), 1.6),))
-    assert "the tool itself came 1.6 s late" in too_busy(lagged, (), s(4), s(10))
+    assert "Outlast itself stalled for 1.6 s" in too_busy(lagged, (), s(4), s(10))
     assert too_busy(lagged, (), s(6), s(10)) == ""
 
 
@@ -142,7 +142,7 @@ def test_a_load_that_finds_no_client_free_in_an_outage_waits_for_the_database() 
 def test_a_fault_that_came_late_makes_another_experiment() -> None:
     found = AsPlanned().check(replace(OUT, lateness=replace(QUIET, fault_late_s=3.0)), 0)
     assert found.verdict is Verdict.INVALID
-    assert "a fault came 3.0 s late, at most 2 s" in found.summary
+    assert "a fault was injected 3.0 s late (limit 2 s)" in found.summary
 
 
 def test_an_op_that_was_due_before_the_load_began_is_nobodys_error() -> None:

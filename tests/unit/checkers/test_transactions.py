@@ -253,7 +253,7 @@ def test_write_skew_passes_snapshot_isolation_and_says_what_it_allows() -> None:
     finding = ListAppend("snapshot-isolation").check(History(ops), deadline_ns(5))
     assert finding.verdict == "pass"
     assert finding.anomalies == {"G2-item": 1}
-    assert "it allows G2-item (1)" in finding.summary
+    assert "allowed at this level: G2-item (1)" in finding.summary
     assert finding.evidence[-1].details["strongest"] == ["strong-snapshot-isolation"]
 
 

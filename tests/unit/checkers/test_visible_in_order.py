@@ -39,7 +39,7 @@ def test_a_gap_is_found_and_nothing_else(model: str, text: str, found: dict[str,
 
 
 def test_reads_that_are_none_are_refused() -> None:
-    with pytest.raises(HistoryError, match="op 0 is no read of"):
+    with pytest.raises(HistoryError, match="op 0: expected a read of"):
         judge(History(sketch("0 does read 3")), "sequential")
-    with pytest.raises(HistoryError, match="op 0 read '3' where a list is due"):
+    with pytest.raises(HistoryError, match="op 0: expected a list, got '3'"):
         judge(History(sketch("0 does read 3")), "comments")

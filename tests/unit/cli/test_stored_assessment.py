@@ -37,13 +37,17 @@ def test_report_gives_every_form_of_the_stored_result(store: Path, tmp_path: Pat
 @pytest.mark.parametrize(
     ("old", "new", "message"),
     [
-        ('"version": 1', '"version": 2', "has version 2 of the assessment format"),
-        ("outlast-assessment", "outlast-run", "is not an Outlast assessment file"),
-        ('"document": {', '"document": ', "cannot be read"),
-        ('"verdict": "fail"', '"verdict": "fine"', "is damaged: document.verdict"),
-        ('"acked_lost": 2410', '"acked_lost": "many"', "is damaged: document.findings.0.acked_lost"),
-        ('"findings"', '"other"', "is damaged: document.findings"),
-        ("412.0", "NaN", "is damaged"),
+        ('"version": 1', '"version": 2', "uses version 2 of the assessment format"),
+        ("outlast-assessment", "outlast-run", "not an Outlast assessment file"),
+        ('"document": {', '"document": ', "cannot read the file"),
+        ('"verdict": "fail"', '"verdict": "fine"', "invalid assessment file: document.verdict"),
+        (
+            '"acked_lost": 2410',
+            '"acked_lost": "many"',
+            "invalid assessment file: document.findings.0.acked_lost",
+        ),
+        ('"findings"', '"other"', "invalid assessment file: document.findings"),
+        ("412.0", "NaN", "invalid assessment file"),
     ],
 )
 def test_a_damaged_or_newer_file_is_refused(store: Path, old: str, new: str, message: str) -> None:

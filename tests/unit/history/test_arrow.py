@@ -76,5 +76,5 @@ def test_a_file_that_is_no_history_is_named(tmp_path: Path) -> None:
     path = tmp_path / "ops.arrow"
     for content in (b"", b"ARROW1\0\0 and no more"):
         path.write_bytes(content)
-        with pytest.raises(HistoryError, match=r"ops\.arrow: cannot be read"):
+        with pytest.raises(HistoryError, match=r"ops\.arrow: cannot read"):
             load_ops(path)

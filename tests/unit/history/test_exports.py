@@ -121,7 +121,7 @@ def test_a_commit_on_one_node_alone_is_unknown_to_others_and_faults_are_the_neme
     fault = FaultRecord("process-kill", ("n1",), 0, started_ns, started_ns + 10**9, None, True, "")
     stream = io.StringIO()
     notes = write_history(History(ops, faults=(fault,)), "jepsen-edn", stream)
-    assert "1 operations were committed on the serving node alone" in notes[0]
+    assert "1 operation was committed on only one node" in notes[0]
     lines = stream.getvalue().splitlines()
     assert ":type :info" in lines[1]
     assert lines[2].startswith('{:type :info, :f :process-kill, :process :nemesis, :value ["n1"]')
@@ -159,13 +159,13 @@ def test_an_open_op_ends_its_process_in_porcupines_logs() -> None:
 @pytest.mark.parametrize(
     ("format", "text", "what"),
     [
-        ("porcupine", "0 does enqueue 1", "porcupine's logs have no enqueue"),
-        ("porcupine", "0 does write x: 1\n0 does write y: 1", "one register's"),
-        ("porcupine", "0 does write -1", "no negative integers"),
-        ("porcupine", '0 does put "a"', "names no key"),
-        ("porcupine", '0 does put x: "a\\"b"', "plain texts"),
-        ("plume", LISTS.format(seen=""), "op 0 is no transaction of registers"),
-        ("csv", "0 does write 1", "there is no format csv to write"),
+        ("porcupine", "0 does enqueue 1", "the porcupine format does not support enqueue"),
+        ("porcupine", "0 does write x: 1\n0 does write y: 1", "only one register"),
+        ("porcupine", "0 does write -1", "only non-negative integers"),
+        ("porcupine", '0 does put "a"', "has no key"),
+        ("porcupine", '0 does put x: "a\\"b"', "plain strings"),
+        ("plume", LISTS.format(seen=""), "op 0 is not a register transaction"),
+        ("csv", "0 does write 1", "unknown export format csv"),
     ],
 )
 def test_what_a_format_has_no_words_for_is_refused_before_anything_is_written(

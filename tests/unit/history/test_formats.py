@@ -54,12 +54,12 @@ def test_times_may_go_backwards_between_processes_but_not_within_an_op() -> None
     ("text", "what"),
     [
         ("{:process 0 :type :ok :f :read}{:process 1 :type :invoke :f :read}", "never invoked"),
-        ("{:process 0 :type :invoke :f :r}{:process 0 :type :invoke :f :r}", "still open"),
+        ("{:process 0 :type :invoke :f :r}{:process 0 :type :invoke :f :r}", "before its previous operation"),
         ("{:process 0 :type :invoke :f :r}{:process 0 :type :ok :f :w}", "invoked :r but completes :w"),
         ("{:process 0 :type :began :f :r}", "the :type began"),
         ("{:process 0 :f :r}", "no :type"),
-        ("[1 2 3]", "an event is a map"),
-        ("[{:process 0 :type :invoke", "cut short"),
+        ("[1 2 3]", "expected an event as a map"),
+        ("[{:process 0 :type :invoke", "unexpected end of file"),
     ],
 )
 def test_bad_jepsen_history_is_refused_by_line(text: str, what: str) -> None:
@@ -93,15 +93,15 @@ def test_cut_short_logs_are_refused_by_line() -> None:
 
 
 def test_files_that_cannot_be_read_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(HistoryError, match=r"absent\.edn: cannot be read"):
+    with pytest.raises(HistoryError, match=r"absent\.edn: cannot read"):
         read_history(tmp_path / "absent.edn", "jepsen-edn")
     (tmp_path / "binary").write_bytes(b"\x00\xff\xfe")
-    with pytest.raises(HistoryError, match="not text"):
+    with pytest.raises(HistoryError, match="not a text file"):
         read_history(tmp_path / "binary", "jepsen-edn")
-    with pytest.raises(HistoryError, match="no format csv"):
+    with pytest.raises(HistoryError, match="unknown format csv"):
         read_history(tmp_path / "binary", "csv")
     (tmp_path / "empty").write_text("")
-    with pytest.raises(HistoryError, match="empty: is empty"):
+    with pytest.raises(HistoryError, match="empty: the history is empty"):
         read_history(tmp_path / "empty", "jepsen-edn")
     (tmp_path / "none").write_text("[]")
     assert len(read_history(tmp_path / "none", "jepsen-edn").ops) == 0

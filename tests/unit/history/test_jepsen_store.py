@@ -52,10 +52,10 @@ def test_history_txt_is_read_when_it_is_alone_or_asked_for(run):
 
 
 def test_a_run_without_a_text_history_says_what_is_missing(run):
-    with pytest.raises(HistoryError, match=r"does not read Jepsen's binary test\.jepsen"):
+    with pytest.raises(HistoryError, match=r"cannot read Jepsen's binary test\.jepsen"):
         check(run, model="register")
     (run / "test.jepsen").unlink()
-    with pytest.raises(HistoryError, match=r"Jepsen run without history\.edn"):
+    with pytest.raises(HistoryError, match=r"Jepsen run has no history\.edn"):
         check(run, model="register")
 
 

@@ -69,7 +69,7 @@ def test_json_has_keys_that_are_integers_and_a_nemesis_that_is_no_client() -> No
 def test_a_value_longer_than_what_is_read_at_once_is_one_value(tmp_path: Path) -> None:
     long = "x" * (3 << 20)
     text = f'[{{"process":0,"type":"invoke","f":"write","value":"{long}"}},\n{{"process":0,"type":"ook"}}]'
-    with pytest.raises(HistoryError, match=r"h\.json:2: an event with the :type ook"):
+    with pytest.raises(HistoryError, match=r"h\.json:2: an event has the :type ook"):
         read_history(write(tmp_path / "h.json", text))
 
 
@@ -97,7 +97,7 @@ def test_gzip_is_seen_through_in_every_text_format(tmp_path: Path) -> None:
         assert guess_format(packed) == guess_format(plain)
         assert read_history(packed).ops.payload == read_history(plain).ops.payload
         packed.write_bytes(gzip.compress(text.encode())[:-9])
-        with pytest.raises(HistoryError, match=r"gz: cut short, or no gzip file"):
+        with pytest.raises(HistoryError, match=r"gz: truncated or invalid gzip file"):
             read_history(packed)
 
 
@@ -266,20 +266,28 @@ def test_etcds_transactions_on_conditions_and_its_leases_are_judged(tmp_path: Pa
 @pytest.mark.parametrize(
     ("name", "text", "what"),
     [
-        ("h.json", '[{"type":"invoke","process":0},\n{"type":"ok",}]', "h.json:2: no JSON"),
-        ("h.json", '[{"type":"invoke","process":0},\n', "h.json:2: the array is never closed"),
-        ("h.json", '[{"type":"invoke","process":0}]\n[]', "h.json:2: text after the end"),
+        ("h.json", '[{"type":"invoke","process":0},\n{"type":"ok",}]', "h.json:2: invalid JSON"),
+        (
+            "h.json",
+            '[{"type":"invoke","process":0},\n',
+            "h.json:2: unexpected end of file: the array is never closed",
+        ),
+        ("h.json", '[{"type":"invoke","process":0}]\n[]', "h.json:2: unexpected text after the end"),
         (
             "h.json",
             '{"type":"ok","process":0,"f":"read"}\n{"type":"invoke","process":1,"f":"read"}',
             "h.json:1: ",
         ),
-        ("h.json", "[1,\n2]", "h.json:1: an event is a map, this is 1"),
-        ("h.txt", "0\t:invoke\t:read\tnil\n0\t:ok\t:read", "h.txt:2: not process, type, function and value"),
-        ("h.txt", "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t[1", "h.txt:2: the [ is never closed"),
-        ("h.txt", "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t1 2", "h.txt:2: not one value"),
+        ("h.json", "[1,\n2]", "h.json:1: expected an event as a map, got 1"),
+        ("h.txt", "0\t:invoke\t:read\tnil\n0\t:ok\t:read", "h.txt:2: expected a tab-separated process"),
+        (
+            "h.txt",
+            "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t[1",
+            "h.txt:2: unexpected end of file: the [ is never closed",
+        ),
+        ("h.txt", "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t1 2", "h.txt:2: expected exactly one value"),
         ("h.txt", "0\t:invoke\t:read\tnil\n1\t:ok\t:read\t1", "h.txt:2: process 1 completes"),
-        ("p.txt", "w(1,1,0,0)\nw(1,x,0,0)", "p.txt:2: not r(key,value,session,txn)"),
+        ("p.txt", "w(1,1,0,0)\nw(1,x,0,0)", "p.txt:2: expected r(key,value,session,txn)"),
         (
             "o.json",
             '{"ClientId":1,"Input":{"Type":"txn"},"Call":1,"Output":{},"Return":2}',
@@ -290,13 +298,13 @@ def test_etcds_transactions_on_conditions_and_its_leases_are_judged(tmp_path: Pa
             etcd(1, 5, 4, put("x", "a"), done(2)),
             "o.json:1: not a valid etcd robustness test operation",
         ),
-        ("x.bin", "\x01\x02 what is this", "x.bin: looks like no history"),
+        ("x.bin", "\x01\x02 what is this", "x.bin: cannot detect the history format"),
         ("h.edn", '#"[1', "h.edn:1: "),
-        ("h.edn", " \n", "h.edn: is empty"),
-        ("h.edn", "\0" * 100, "h.edn: looks like no history"),
-        ("h.edn", "{:type :ok, :process [1]}", "h.edn:1: a :process is a number or a name, not [1]"),
-        ("h.edn", "{:type [:ok], :process 1}", "h.edn:1: an event with the :type"),
-        ("h.json", f'[{{"process":{"9" * 5000}}}]', "h.json:1: a number of more than"),
+        ("h.edn", " \n", "h.edn: the history is empty"),
+        ("h.edn", "\0" * 100, "h.edn: cannot detect the history format"),
+        ("h.edn", "{:type :ok, :process [1]}", "h.edn:1: :process must be a number or a name, got [1]"),
+        ("h.edn", "{:type [:ok], :process 1}", "h.edn:1: an event has the :type"),
+        ("h.json", f'[{{"process":{"9" * 5000}}}]', "h.json:1: a number has more than"),
     ],
 )
 def test_what_makes_no_sense_is_refused_by_line(tmp_path: Path, name: str, text: str, what: str) -> None:
@@ -310,10 +318,10 @@ def test_binary_histories_cut_anywhere_are_refused_by_byte(tmp_path: Path) -> No
     path = tmp_path / "history.bincode"
     for cut in range(len(whole)):
         path.write_bytes(whole[:cut])
-        with pytest.raises(HistoryError, match=r"at byte|looks like no history"):
+        with pytest.raises(HistoryError, match=r"at byte|cannot detect the history format"):
             read_history(path, "dbcop")
     path.write_bytes(whole + b"x")
-    with pytest.raises(HistoryError, match="bytes after the last session"):
+    with pytest.raises(HistoryError, match="data after the last session"):
         read_history(path)
     path.write_bytes(whole[:-2] + b"\x07\x01")
     with pytest.raises(HistoryError, match="neither 0 nor 1"):
@@ -322,10 +330,10 @@ def test_binary_histories_cut_anywhere_are_refused_by_byte(tmp_path: Path) -> No
     whole = cobra(("S", 1), ("W", 51, 7, 9), ("C", 1))
     for cut in set(range(1, len(whole))) - {9, 34}:  # at those a record ends
         log.write_bytes(whole[:cut])
-        with pytest.raises(HistoryError, match=r"T0\.log: cut short within .* at byte"):
+        with pytest.raises(HistoryError, match=r"T0\.log: unexpected end of file in .* at byte"):
             read_history(log, "cobra")
     log.write_bytes(cobra(("S", 1), ("C", 2)))
-    with pytest.raises(HistoryError, match="transaction 1 is open and 2 commits"):
+    with pytest.raises(HistoryError, match="commit of transaction 2 while transaction 1 is open"):
         read_history(log)
 
 

@@ -79,7 +79,7 @@ def test_a_deadline_that_passes_while_reading_gives_unknown(
     assert (check["name"], check["verdict"]) == ("reading", "unknown")
     page = tmp_path / "page.html"
     assert run(["check", str(file), "--model", "register", "--deadline", "0s", "--html", str(page)]) == 2
-    assert "while the history was being read" in page.read_text()
+    assert "timed out while reading the history" in page.read_text()
 
 
 def test_the_general_reader_stops_at_the_deadline_within_one_long_form() -> None:
@@ -97,5 +97,5 @@ def test_an_empty_history_is_invalid(model: str) -> None:
 def test_a_byte_that_is_not_text_is_named_by_its_place_in_the_file(tmp_path: Path) -> None:
     file = tmp_path / "history.edn"
     file.write_bytes(PAIR * 10_000 + b"\xff")
-    with pytest.raises(HistoryError, match=r"not text: .* at byte 880000$"):
+    with pytest.raises(HistoryError, match=r"not a text file: .* at byte 880000$"):
         read_history(file)

@@ -33,5 +33,5 @@ def test_values_that_are_no_integers_are_coded_from_the_first_one_on() -> None:
 
 @pytest.mark.parametrize("payload", ['[["append",1]]', '[["delete",1,2]]', '[["r",1,"abc"]]', "7", '"x"'])
 def test_what_is_no_transaction_is_refused_by_op(payload: str) -> None:
-    with pytest.raises(HistoryError, match="op 1 is no transaction"):
+    with pytest.raises(HistoryError, match="op 1 is not a transaction"):
         transactions(sketch(f"0 does txn []\n1 does txn {payload}".replace("txn 7", "txn [7]")), lists=True)

@@ -29,6 +29,6 @@ def test_the_page_and_the_terminal_tell_it() -> None:
     history = Story([Row(1, 1.0)], faults=[struck, fault(3.0)]).history()
     told = [moment.text for moment in story(history, (), (), 10.0) if moment.kind == "fault"]
     assert told == [
-        "Fault: net_delay on n1 takes hold, by a queue.",
-        "Fault: host_power_off on n1 takes hold.",
+        "The fault net_delay on n1 took effect, using a queue.",
+        "The fault host_power_off on n1 took effect.",
     ]

@@ -89,15 +89,15 @@ def test_the_story_is_in_order_and_a_fault_precedes_what_comes_of_it() -> None:
     told = story(history, loss_groups(history), (), 17.0)
     texts = [one.text for one in told]
     assert [round(one.at_s, 2) for one in told] == sorted(round(one.at_s, 2) for one in told)
-    fault_at = next(i for i, text in enumerate(texts) if text.startswith("Fault"))
-    loss_at = next(i for i, text in enumerate(texts) if "not there in the end" in text)
+    fault_at = next(i for i, text in enumerate(texts) if text.startswith("The fault"))
+    loss_at = next(i for i, text in enumerate(texts) if "were later lost" in text)
     assert fault_at < loss_at
-    assert any(text == "pg-node-2 is primary, on timeline 2." for text in texts)
+    assert any(text == "pg-node-2 became the primary (timeline 2)." for text in texts)
 
 
 def test_the_story_gives_the_reason_for_an_early_end_of_the_load() -> None:
     told = story(partition_history(), (), (), 17.0, LoadEnd("recovered", 17.0, 45.0))
-    assert "The load ended at 17.0 s of at most 45 s, once the cluster had recovered." in [
+    assert "The workload ended at 17.0 s of at most 45 s, once the cluster had recovered." in [
         one.text for one in told
     ]
 
@@ -106,7 +106,7 @@ def test_a_node_that_restarts_as_primary_on_its_timeline_is_not_promoted() -> No
     observations = [seen(at, "n1", "primary" if at != 3 else "", 1) for at in range(6)]
     history = Story(steady(0, 5), observations=observations).history()
     texts = [one.text for one in story(history, (), (), 6.0)]
-    assert "n1 is primary again, on timeline 1." in texts
+    assert "n1 came back as the primary (timeline 1)." in texts
     assert [one.role for one in stretches(history, "n1", 6.0)] == ["primary", "silent", "primary"]
 
 

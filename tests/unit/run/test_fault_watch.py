@@ -184,7 +184,7 @@ async def test_the_wait_for_a_server_is_bounded(
     kind = Switch()
     await inject(injections, kind)
     kind.server_is_up = False
-    assert "not healed" in (await judged(injections)).summary
+    assert "could not be healed" in (await judged(injections)).summary
 
 
 async def test_a_fault_stays_when_its_server_is_never_to_come_back(manager: Any) -> None:

@@ -122,7 +122,7 @@ def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_story(t
     history = replace(Story([*steady(0, 3), *asked], faults=[fault(3)], end=60).history(), said=said)
     finding = quoted(Outage("append", 10).check(history, 0), history)
     assert finding.verdict is Verdict.FAIL
-    assert finding.evidence[-1].message == f"4.000 s: patroni on n2 says: {REFUSAL} (30 times)"
+    assert finding.evidence[-1].message == f"4.000 s: patroni on n2: {REFUSAL} (30 times)"
     assert not any("early" in one.message for one in finding.evidence)
     assert any(REFUSAL in moment.text for moment in story(history, (), (), 60))
     save_run(tmp_path, history, RunDocument("d", "patroni", "fast", 1, "", ""))

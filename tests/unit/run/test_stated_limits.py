@@ -259,7 +259,7 @@ def lagging_set(lag_s):
 def test_stale_reads_are_reported_by_node_and_age():
     found = findings(lagging_set(3), "set")["set_full"]
     assert (found.verdict, set(found.anomalies)) == (Verdict.FAIL, {"stale"})
-    assert "n2 served 10 stale reads, up to 2.529 s old" in found.summary
+    assert "n2 served 10 stale reads, up to 2.5 s old" in found.summary
     assert "n1" not in found.summary
 
 

@@ -194,7 +194,7 @@ def test_a_lag_outside_the_recovery_windows_fails_and_one_inside_does_not() -> N
     assert ReplayLag(1).check(history(*calm), FAR_NS).verdict is Verdict.PASS
     late = ReplayLag(1).check(history(*calm, lag(60, "n2", 1.5)), FAR_NS)
     assert (late.verdict, late.value, late.margin) == (Verdict.FAIL, 1.5, -0.5)
-    assert "n2 was 1.500 s behind" in late.evidence[0].message
+    assert "n2 was 1.5 s behind" in late.evidence[0].message
     excused = history(
         calm[0], lag(12, "n2", 9.0), lag(16, "n2", 3.0), lag(17, "n2", 0.1), faults=(failover(10, 15),)
     )
@@ -210,7 +210,7 @@ def test_an_error_counts_unless_a_fault_was_under_way() -> None:
         )
 
     assert count(12).verdict is Verdict.PASS
-    assert "1 more during faults" in count(12).summary
+    assert "1 more failed during faults" in count(12).summary
     assert count(9).verdict is count(17).verdict is Verdict.FAIL
     nothing = ErrorsOutside("read_errors", ("read-load",)).check(history(), FAR_NS)
     assert nothing.verdict is Verdict.INVALID
@@ -229,7 +229,7 @@ def test_a_promotion_that_nobody_asked_for_is_named() -> None:
     assert all_counted == [Verdict.FAIL, Verdict.PASS]
     strange = UnplannedPromotions().check(history(*asked, leads(30, "n3", 3), faults=faults), FAR_NS)
     assert strange.verdict is Verdict.FAIL
-    assert "n3 took writes on timeline 3" in strange.evidence[0].message
+    assert "n3 became the primary on timeline 3" in strange.evidence[0].message
 
 
 COUNTS = Counts(5, 5, 0, 0, "1", "2")

@@ -36,7 +36,7 @@ _COUNT, _SECONDS, _SHARE = LimitKind.COUNT, LimitKind.SECONDS, LimitKind.SHARE
 _OUTAGE_S: Final = LimitDefinition(
     "outage_s",
     _SECONDS,
-    "the longest time without an acknowledgement that lasted; the system's own model by default",
+    "longest gap without a durable commit (RTO); by default, what the system's timeouts allow",
     of_writers=True,
     includes_detection=True,
     rank=4,
@@ -64,7 +64,7 @@ def _errors(
         checker = errors_outside.ErrorsOutside(name, (requests.REQUESTS,), terms.count(name))
         return terms.on_requests(checker, access, add_up=True)
 
-    about = f"{access} not acknowledged while no fault was under way"
+    about = f"{access} that failed while no fault was active"
     limit = LimitDefinition(name, _COUNT, about, default, adds_up=True, whole_run=True, rank=rank)
     return CheckDefinition(
         name, make, limit=limit, suits=suits, own_ops=True, slowed=Slowed.ERRORS, symptom="outage"
@@ -73,7 +73,7 @@ def _errors(
 
 def _growth(resource: growth.Resource, key: str, about: str, rank: int, title: str) -> CheckDefinition:
     limit = LimitDefinition(
-        key, _COUNT, f"a member's growth {about}", whole_run=True, needs_servers=False, rank=rank
+        key, _COUNT, f"daily growth of a node's {about}", whole_run=True, needs_servers=False, rank=rank
     )
     return CheckDefinition(
         f"{resource}_growth",
@@ -91,7 +91,7 @@ CHECKS: Final = (
         limit=_OUTAGE_S,
         suits=lambda _: True,
         own_ops=True,
-        title="How long could nobody write?",
+        title="How long was the cluster unavailable?",
         slowed=Slowed.TIMERS,
         symptom="outage",
         after_mistake="command_outage",
@@ -115,14 +115,14 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "availability",
             _SHARE,
-            "share of the application's operations that succeeded and survived, at least",
+            "fraction of the application's operations that succeeded and were not lost",
             at_least=True,
             whole_run=True,
             includes_detection=True,
             rank=5,
         ),
         suits=lambda _: True,
-        title="How many operations were acknowledged?",
+        title="How many operations succeeded?",
         slowed=Slowed.SHARE,
         symptom="outage",
     ),
@@ -132,7 +132,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "success",
             _SHARE,
-            "share of the operations between faults acknowledged, at least",
+            "fraction of operations that succeeded between faults",
             at_least=True,
             whole_run=True,
             rank=6,
@@ -146,7 +146,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "throughput",
             _COUNT,
-            "acknowledged operations a second between faults, at least",
+            "successful operations per second between faults",
             at_least=True,
             of_writers=True,
             whole_run=True,
@@ -163,7 +163,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "accepted_without_majority",
             _COUNT,
-            "writes accepted while no majority was up",
+            "writes accepted while a majority of the nodes was down",
             adds_up=True,
             rank=10,
         ),
@@ -177,7 +177,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "writable_again_s",
             _SECONDS,
-            "from the return of a majority to the next acknowledgement",
+            "time until the first successful write after a majority is restored",
             includes_detection=True,
             rank=11,
         ),
@@ -189,8 +189,10 @@ CHECKS: Final = (
         "rejoin",
         lambda terms: rejoin.Rejoin(terms.number("rejoin_s"), terms.relink_s),
         Per.DRILL,
-        LimitDefinition("rejoin_s", _SECONDS, "from a fault's healing until its node follows again", rank=9),
-        title="Did every node come back?",
+        LimitDefinition(
+            "rejoin_s", _SECONDS, "time for a node to rejoin the cluster after its fault is healed", rank=9
+        ),
+        title="Did every node rejoin the cluster?",
         slowed=Slowed.WORK,
         awaited=True,
         symptom="node-behind",
@@ -202,7 +204,7 @@ CHECKS: Final = (
         LimitDefinition(
             "replay_lag_s",
             _SECONDS,
-            "a standby's lag, outside the recovery windows of faults",
+            "replay lag of a standby, except while the cluster recovers from a fault",
             whole_run=True,
             needs_servers=True,
             rank=12,
@@ -214,7 +216,7 @@ CHECKS: Final = (
         "promotions",
         lambda terms: promotions.Promotions(terms.count("promotions")),
         Per.DRILL,
-        LimitDefinition("promotions", _COUNT, "promotions for whatever reason, at most", rank=16),
+        LimitDefinition("promotions", _COUNT, "promotions, planned or not", rank=16),
         slowed=Slowed.EVENTS,
         symptom="failover",
     ),
@@ -225,7 +227,7 @@ CHECKS: Final = (
         LimitDefinition(
             "unplanned_promotions",
             _COUNT,
-            "primaries that appeared while no fault was under way",
+            "promotions that happened while no fault was active",
             whole_run=True,
             rank=17,
         ),
@@ -239,7 +241,7 @@ CHECKS: Final = (
         LimitDefinition(
             "leader_changes",
             _COUNT,
-            "changes of leader, at least; 0 for none at all",
+            "changes of primary or leader; 0 means that none is allowed",
             at_least=True,
             zero_means_none=True,
             rank=8,
@@ -254,18 +256,18 @@ CHECKS: Final = (
         LimitDefinition(
             "by_priority",
             LimitKind.FACT,
-            "of the standbys that could take over, the highest priority did",
+            "the eligible standby with the highest priority was promoted",
             needs_servers=True,
             rank=19,
         ),
     ),
-    _growth("memory", "memory_mib_per_day", "in memory, by its trend", 22, "Does a member's memory grow?"),
+    _growth("memory", "memory_mib_per_day", "memory use, in MiB", 22, "Does any node leak memory?"),
     _growth(
         "descriptors",
         "descriptors_per_day",
-        "in open descriptors",
+        "open file descriptors",
         23,
-        "Do a member's open descriptors grow?",
+        "Does any node leak file descriptors?",
     ),
-    _growth("disk", "disk_mib_per_day", "on disk", 24, "Do a member's files grow?"),
+    _growth("disk", "disk_mib_per_day", "disk use, in MiB", 24, "Does any node's disk use keep growing?"),
 )

@@ -11,6 +11,7 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.values import any_of
 from outlast.history.history import History
 from outlast.history.op import Outcome
+from outlast.history.wording import plural
 
 ENDED: Final = "command-ended"
 
@@ -28,15 +29,16 @@ class CommandEnded:
         ops = history.ops
         ends = np.flatnonzero(any_of(ops, (ENDED,)))
         if not len(ends):
-            return Finding(self.name, Verdict.UNKNOWN, "how the program ended is not known", limit=0)
+            return Finding(self.name, Verdict.UNKNOWN, "the program's exit status was not recorded", limit=0)
         told = any_of(ops, (self.workload,))
         ok = int((told & ops.outcome_is(Outcome.OK)).sum())
         bad = [index for index in ends.tolist() if ops.outcome[index] != int(Outcome.OK)]
-        summary = f"the program failed: {ops.error_text(bad[0])}" if bad else "the program ended as it should"
+        summary = f"the program failed: {ops.error_text(bad[0])}" if bad else "the program exited normally"
         return Finding(
             self.name,
             Verdict.FAIL if bad else Verdict.PASS,
-            f"{summary}; it told of {ok} operations done and {int(told.sum()) - ok} failed",
+            f"{summary}; it reported {plural(ok, 'successful operation')} and "
+            f"{plural(int(told.sum()) - ok, 'failure')}",
             value=len(bad),
             limit=0,
         )

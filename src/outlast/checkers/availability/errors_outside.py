@@ -48,11 +48,12 @@ class ErrorsOutside:
             begun &= ~((ops.invoke_ns < start) & (ops.complete_ns >= start) & (ops.invoke_ns < end))
         alone = np.flatnonzero(bad & begun)
         excused = int(bad.sum()) - len(alone)
-        said = f"{len(alone)} of {int(mine.sum())} ops not acknowledged while no fault was under way"
-        said += f"; {excused} more during faults" if excused else ""
+        said = f"{len(alone):,} of {int(mine.sum()):,} operations failed while no fault was active"
+        said += f"; {excused:,} more failed during faults" if excused else ""
         evidence = tuple(
             Evidence(
-                f"{seconds_in(history, int(ops.invoke_ns[index])):.3f} s: {ops.error_text(index) or 'never ended'}",
+                f"{seconds_in(history, int(ops.invoke_ns[index])):.3f} s: "
+                f"{ops.error_text(index) or 'never completed'}",
                 (index,),
             )
             for index in alone[:EVIDENCE_MAX].tolist()

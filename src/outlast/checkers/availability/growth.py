@@ -107,7 +107,7 @@ class Growth:
             by_node[sample.node].append(sample)
         own = by_node.pop(TOOL, [])
         if not by_node:
-            said = "no member was sampled: that is done for raftlog and etcd"
+            said = "resource use was not sampled; only raftlog and etcd support this check"
             return Finding(self.name, Verdict.UNKNOWN, said, limit=self.limit)
         by_node |= {seen.node: by_node[seen.node] for seen in history.observations if seen.source == "node"}
         judged = [self._judge(node, samples) for node, samples in by_node.items()]
@@ -116,28 +116,31 @@ class Growth:
         judged.sort(key=lambda one: one[0] is not verdict)
         evidence = [one[2] for one in judged]
         if own and self.resource == "memory":
-            evidence.append(self._judge("Outlast with its load, which is not judged,", own)[2])
+            evidence.append(self._judge("Outlast's own process (not checked)", own)[2])
         summary = evidence[0].message
         if verdict is Verdict.UNKNOWN and judged[0][1] is not None:
-            summary += "; a longer run would tell on which side of the limit"
+            summary += "; run for longer to find out whether that exceeds the limit"
         return Finding(self.name, verdict, summary, judged[0][1], self.limit, evidence=tuple(evidence))
 
     def _judge(self, node: str, samples: Sequence[ResourceSample]) -> tuple[Verdict, float | None, Evidence]:
         """Return one member's verdict, its growth in a day, and both in words."""
         if self.resource != "disk" and len({sample.pid for sample in samples}) > 1:
-            said = f"{node} was restarted, so its {self.resource} cannot show a trend"
+            said = f"{node} was restarted, so the trend of its {self.resource} cannot be measured"
             return Verdict.UNKNOWN, None, Evidence(said, (), {"node": node})
         series = [(sample.at_ns, self._amount(sample)) for sample in samples]
         found = trend(series, self.least_s, troughs=self.resource == "descriptors")
         if found is None:
             least_min = self.least_s / (1 - SETTLED_SHARE) / 60
-            said = f"{node} was seen too briefly for a trend: that takes more than {least_min:g} minutes"
+            said = (
+                f"{node} was not observed for long enough to measure a trend (more than {least_min:g} minutes are "
+                "needed)"
+            )
             return Verdict.UNKNOWN, None, Evidence(said, (), {"node": node})
         per_day, low, high = (round(each * DAY_S, 1) + 0.0 for each in (found.slope, found.low, found.high))
         unit = "descriptors" if self.resource == "descriptors" else f"MiB of {self.resource}"
         said = (
-            f"{node} has up to {found.peak:.0f} {unit} and would gain {per_day:.0f} in a day "
-            f"(95 %: {low:.0f} to {high:.0f})"
+            f"{node} used up to {found.peak:.0f} {unit}, growing by {per_day:.0f} per day (95% confidence interval: "
+            f"{low:.0f} to {high:.0f})"
         )
         details = {"per_day": per_day, "low": low, "high": high, "peak": round(found.peak, 1)}
         within = Verdict.PASS if high <= self.limit else Verdict.UNKNOWN

@@ -21,6 +21,7 @@ from outlast.checkers.durability.writes import (
 )
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.op import ABANDONED, ABORTED, I64, NEVER, NONE, UNSENT, Mask, Outcome
+from outlast.history.wording import rounded_seconds, seconds_beside
 from outlast.units import NS_PER_S
 
 _MANAGERS = ("manager", "dcs")
@@ -252,11 +253,11 @@ class Outage:
         share = availability(history, self.workload, lasting=self.lasting)
         cause = f" after {gap.fault.fault} on {', '.join(gap.fault.targets)}" if gap.fault is not None else ""
         cause = cause if gap.partition is None else f" in partition {gap.partition}{cause}"
-        lasted = "" if gap.ended else ", not over when the load ended"
-        what = "no acknowledgement that lasted" if self.lasting else "no acknowledgement"
+        lasted = "" if gap.ended else ", and the cluster was still unavailable when the workload ended"
+        what = "no durable commit" if self.lasting else "no successful operation"
         message = (
-            f"{what} from {seconds_in(history, gap.start_ns):.3f} s "
-            f"to {seconds_in(history, gap.end_ns):.3f} s into the load{cause}{lasted}"
+            f"{what} from {seconds_in(history, gap.start_ns):.1f} s to {seconds_in(history, gap.end_ns):.1f} "
+            f"s{cause}{lasted}"
         )
         evidence = Evidence(
             message,
@@ -272,13 +273,13 @@ class Outage:
             },
         )
         verdict = Verdict.PASS
-        summary = f"out for {gap.seconds:.3f} s{cause}{lasted}"
+        summary = f"{seconds_beside(gap.seconds, self.limit)} of downtime{cause}{lasted}"
         if is_too_long:
             verdict = Verdict.FAIL
         elif not cut_off.ended:
             verdict = Verdict.UNKNOWN
-            at_least = f"at least {cut_off.seconds:.3f} s"
-            summary += f"; how long the last outage is was not seen: {at_least}"
+            at_least = f"at least {rounded_seconds(cut_off.seconds)}"
+            summary += f"; the full length of the last outage is unknown ({at_least})"
         return Finding(
             self.name,
             verdict,

@@ -40,10 +40,17 @@ class Priorities:
             chosen.append(node)
             best = max(ranks, key=lambda name: ranks[name])
             if ranks[best] > self.priorities[node]:
-                summary = f"{node} ({self.priorities[node]}) was promoted before {best} ({ranks[best]})"
+                summary = (
+                    f"{node} (priority {self.priorities[node]}) was promoted instead of {best} (priority "
+                    f"{ranks[best]})"
+                )
                 wrong.append(Evidence(summary, (), {"node": node, "before": best}))
         if not chosen:
-            return Finding(self.name, Verdict.UNKNOWN, "nobody was promoted from among several standbys")
+            return Finding(
+                self.name,
+                Verdict.UNKNOWN,
+                "no promotion had more than one candidate, so priorities were not tested",
+            )
         if wrong:
             return Finding(
                 self.name, Verdict.FAIL, wrong[0].message, value=len(wrong), limit=0, evidence=tuple(wrong)

@@ -10,6 +10,7 @@ from outlast.checkers.availability.windows import fault_windows
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
 from outlast.history.history import NO_POSITION, History
+from outlast.history.wording import plural
 from outlast.units import NS_PER_S
 
 
@@ -44,7 +45,7 @@ class Promotions:
         first = _first_seen(history)
         if not first:
             return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
-        later = [f"{node} at {seconds_in(history, at_ns):.3f} s" for (node, _), at_ns in first.items()][1:]
+        later = [f"{node} at {seconds_in(history, at_ns):.1f} s" for (node, _), at_ns in first.items()][1:]
         said = f"promoted: {', '.join(later[:EVIDENCE_MAX])}" if later else "no node was promoted"
         said += f" and {len(later) - EVIDENCE_MAX:,} more" if len(later) > EVIDENCE_MAX else ""
         verdict = Verdict.FAIL if len(later) > self.limit else Verdict.PASS
@@ -75,10 +76,11 @@ class UnplannedPromotions:
             for (node, timeline), at_ns in first.items()
             if at_ns != began_ns and not any(start <= at_ns <= end for start, end in windows)
         ]
-        said = f"{len(first) - 1} promotions, {len(strange)} of them unasked"
+        said = f"{plural(len(first) - 1, 'promotion')}, {len(strange)} unplanned"
         evidence = tuple(
             Evidence(
-                f"{node} took writes on timeline {timeline} from {seconds_in(history, at_ns):.3f} s on, unasked",
+                f"{node} became the primary on timeline {timeline} at {seconds_in(history, at_ns):.1f} s, while no "
+                "fault was active",
                 (),
                 {"node": node, "timeline": timeline},
             )
@@ -129,15 +131,18 @@ class LeaderChanges:
         holds = len(changes) >= self.limit if at_least else not changes
         verdict = Verdict.PASS if holds else Verdict.FAIL
         wanted = f"at least {self.limit}" if at_least else "none"
-        said = f"{len(changes)} change{'s' * (len(changes) != 1)} of leader, {wanted} wanted"
+        said = f"{plural(len(changes), 'leader change')}, expected {wanted}"
         begun_ns = min((fault.started_ns for fault in history.faults), default=history.start_ns)
         left_s = (history.end_ns - begun_ns) / NS_PER_S
         if at_least and not holds and left_s < self.model_s:
             verdict = Verdict.INVALID
-            said += f": the load ended {left_s:.1f} s after the first fault, and a failover may take {self.model_s:g} s"
+            said += (
+                f"; the workload ended {left_s:.1f} s after the first fault, but a failover may take "
+                f"{self.model_s:g} s"
+            )
         evidence = tuple(
             Evidence(
-                f"{node} leads from {seconds_in(history, at_ns):.3f} s on, after {before}",
+                f"{node} took over from {before} at {seconds_in(history, at_ns):.1f} s",
                 (),
                 {"node": node, "before": before, "at_s": round(seconds_in(history, at_ns), 3)},
             )

@@ -19,6 +19,7 @@ from outlast.checkers.durability.writes import (
     served,
 )
 from outlast.history.history import JSON, History
+from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 
 TAKING: Final[Mapping[str, Mapping[str, JSON]]] = {
@@ -79,7 +80,7 @@ class NoMajority:
         """Return their number as value. O(n · windows). INVALID when there was no such moment."""
         windows = windows_without_majority(history)
         if not windows:
-            summary = "no fault took a majority of the nodes, so nothing is proven"
+            summary = "no fault affected a majority of the nodes, so this check proves nothing"
             return Finding(self.name, Verdict.INVALID, summary, limit=self.limit)
         ops = history.ops
         acked = acks_of(history, self.workload)
@@ -93,7 +94,7 @@ class NoMajority:
         seconds = sum(end - start for start, end in windows) / NS_PER_S
         evidence = tuple(
             Evidence(
-                f"{details['value']} was acknowledged {served(details)}, without a majority",
+                f"write {details['value']} was acknowledged without a majority {served(details)}",
                 (index,),
                 details,
             )
@@ -103,7 +104,7 @@ class NoMajority:
         return Finding(
             self.name,
             Verdict.INVALID if not tried else Verdict.FAIL if len(writes) > self.limit else Verdict.PASS,
-            f"{len(writes)} of {tried} writes tried in {seconds:.1f} s without a majority were acknowledged",
+            f"{len(writes):,} of {tried:,} writes were acknowledged during {seconds:.1f} s without a majority",
             value=len(writes),
             limit=self.limit,
             evidence=evidence,
@@ -126,7 +127,7 @@ class WritableAgain:
         values = final_values(history, self.workload)
         if not windows:
             return Finding(
-                self.name, Verdict.INVALID, "no fault took a majority of the nodes", limit=self.limit
+                self.name, Verdict.INVALID, "no fault affected a majority of the nodes", limit=self.limit
             )
         ops = history.ops
         stays = acks_of(history, self.workload)
@@ -137,9 +138,9 @@ class WritableAgain:
         for _, end in windows:
             next_ack = int(np.searchsorted(acks, end))
             if next_ack == len(acks):
-                summary = "no write was acknowledged after the majority had been healed"
+                summary = "no write was acknowledged after the majority was restored"
                 return Finding(self.name, Verdict.FAIL, summary, limit=self.limit)
             longest = max(longest, (int(acks[next_ack]) - end) / NS_PER_S)
         verdict = Verdict.PASS if longest <= self.limit else Verdict.FAIL
-        summary = f"writable {longest:.3f} s after the healing of a majority began"
+        summary = f"writes resumed {seconds_beside(longest, self.limit)} after Outlast began to restore the majority"
         return Finding(self.name, verdict, summary, value=round(longest, 6), limit=self.limit)

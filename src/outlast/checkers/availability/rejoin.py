@@ -11,6 +11,7 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import NO_POSITION, FaultRecord, History, NodeObservation, excused_nodes
 from outlast.history.op import NEVER
+from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 
 WIRES: Final = "net_"
@@ -61,28 +62,32 @@ class Rejoin:
                 wires = wires or fault.fault.startswith(WIRES)
         limit = self.limit + (self.relink_s if wires else 0.0)
         if not times:
-            return Finding(self.name, Verdict.UNKNOWN, "no fault took a node that could rejoin", limit=limit)
+            return Finding(
+                self.name,
+                Verdict.UNKNOWN,
+                "no fault took a node out of the cluster, so none had to rejoin",
+                limit=limit,
+            )
         absent = sorted(node for node, seconds in times.items() if seconds is None)
         hidden = any(seen.state == NO_POSITION for seen in history.observations)
         if hidden and all(_answers_at_end(history, node) for node in absent):
-            summary = "the servers do not show their positions, so it is unknown when they followed again"
+            summary = "the servers do not report their WAL positions, so the time to rejoin is unknown"
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=limit)
         if absent:
             evidence = tuple(_not_back(history, node) for node in absent)
-            summary = f"{', '.join(absent)} did not rejoin while it was watched"
+            summary = f"{', '.join(absent)} did not rejoin before the run ended"
             return Finding(self.name, Verdict.FAIL, summary, limit=limit, evidence=evidence)
         longest = max(seconds for seconds in times.values() if seconds is not None)
         verdict = Verdict.PASS if longest <= limit else Verdict.FAIL
-        summary = f"{', '.join(sorted(times))} back within {longest:.3f} s of healing"
+        took = seconds_beside(longest, limit)
+        summary = f"{', '.join(sorted(times))} rejoined within {took} after the fault was healed"
         if limit > self.limit:
-            summary += (
-                f" (asked: {self.limit:g} s; the system may take {self.relink_s:g} s more to dial its peers)"
-            )
+            summary += f" (the limit is {self.limit:g} s, plus {self.relink_s:g} s for nodes to reconnect)"
         if helped := operator_help(history, times):
-            summary += f", with Outlast's help as operator: {helped}"
+            summary += f", after Outlast intervened as the operator: {helped}"
         evidence = ()
         if held_s > limit:
-            message = f"for {held_s:.3f} s of it another fault kept a node away"
+            message = f"another fault kept a node out of the cluster for {held_s:.1f} s of that time"
             evidence = (Evidence(message, (), {HELD_S: round(held_s, 6)}),)
         return Finding(self.name, verdict, summary, value=round(longest, 6), limit=limit, evidence=evidence)
 
@@ -105,8 +110,8 @@ def _answers_at_end(history: History, node: str) -> bool:
 
 def _not_back(history: History, node: str) -> Evidence:
     detached = _attached_again(history.observations, node, NEVER - 1) is None
-    why = ": the balancer still has it detached" if detached else ""
-    return Evidence(f"{node} was not seen to rejoin{why}", (), {"node": node})
+    why = ": it is still detached from the load balancer" if detached else ""
+    return Evidence(f"{node} did not rejoin{why}", (), {"node": node})
 
 
 def back_in_service(

@@ -9,6 +9,7 @@ from outlast.checkers.availability.windows import recovery_windows
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
 from outlast.history.history import History
+from outlast.history.wording import plural, seconds_beside
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,13 +43,17 @@ class ReplayLag:
         looks.sort(key=lambda seen: -(seen.replay_lag_s or 0.0))
         longest = looks[0].replay_lag_s or 0.0
         over = [seen for seen in looks if (seen.replay_lag_s or 0.0) > self.limit]
-        said = f"at most {longest:.3f} s behind ({looks[0].node}), outside {len(windows)} recovery windows"
+        said = (
+            f"replay lag peaked at {seconds_beside(longest, self.limit)} on {looks[0].node}, excluding "
+            f"{plural(len(windows), 'recovery window')}"
+        )
         worst = max(lags, key=lambda seen: seen.replay_lag_s or 0.0)
         if (worst.replay_lag_s or 0.0) > max(longest, self.limit):
-            said += f"; within them {worst.node} was up to {worst.replay_lag_s:.1f} s behind"
+            said += f"; during recovery, {worst.node} was up to {worst.replay_lag_s:.1f} s behind"
         evidence = tuple(
             Evidence(
-                f"{seen.node} was {seen.replay_lag_s:.3f} s behind at {seconds_in(history, seen.at_ns):.3f} s",
+                f"{seen.node} was {seconds_beside(seen.replay_lag_s or 0.0, self.limit)} behind at "
+                f"{seconds_in(history, seen.at_ns):.1f} s",
                 (),
                 {"node": seen.node, "at_s": round(seconds_in(history, seen.at_ns), 3)},
             )

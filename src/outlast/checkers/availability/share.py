@@ -9,6 +9,7 @@ from outlast.checkers.availability.outage import availability
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.durability.writes import acks_of, nothing_acknowledged
 from outlast.history.history import History
+from outlast.history.wording import percent_beside
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,5 +27,8 @@ class Availability:
             return nothing_acknowledged(self.name, self.limit)
         share = availability(history, self.workload)
         verdict = Verdict.PASS if share >= self.limit else Verdict.FAIL
-        summary = f"{share:.3%} of operations succeeded and survived, at least {self.limit:.3%} wanted"
+        summary = (
+            f"{percent_beside(share, self.limit)} of operations succeeded and were not lost, expected at least "
+            f"{self.limit * 100:.10g}%"
+        )
         return Finding(self.name, verdict, summary, value=round(share, 6), limit=self.limit, at_least=True)

@@ -15,6 +15,7 @@ from outlast.checkers.availability.windows import Window, fault_windows, outside
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.durability.writes import acks_of, durable_acks_of, nothing_acknowledged, requests_of
 from outlast.history.history import History
+from outlast.history.wording import percent_beside
 from outlast.units import NS_PER_S
 
 GRACE_S: Final = 1.0
@@ -44,7 +45,10 @@ class Throughput:
         moments = history.ops.complete_ns[durable_acks_of(history, self.workload)]
         counted = outside(moments, windows) & (moments >= history.start_ns) & (moments <= history.end_ns)
         rate = int(counted.sum()) / quiet_s
-        said = f"{rate:.1f} acknowledged a second in {quiet_s:.1f} s between faults, at least {self.limit} wanted"
+        said = (
+            f"{rate:,.1f} successful operations per second during {quiet_s:.1f} s between faults, expected at least "
+            f"{self.limit:,}"
+        )
         verdict = Verdict.PASS if rate >= self.limit else Verdict.FAIL
         return Finding(self.name, verdict, said, value=round(rate, 1), limit=self.limit, at_least=True)
 
@@ -71,13 +75,16 @@ class Success:
         if not asked:
             return _no_time(self.name, self.limit, _quiet_s(history, windows))
         share = int((mine & acks).sum()) / asked
-        said = f"{share:.3%} of {asked} ops between faults acknowledged, at least {self.limit:.3%} wanted"
+        said = (
+            f"{percent_beside(share, self.limit)} of {asked:,} operations between faults succeeded, expected at "
+            f"least {self.limit * 100:.10g}%"
+        )
         verdict = Verdict.PASS if share >= self.limit else Verdict.FAIL
         return Finding(self.name, verdict, said, value=round(share, 6), limit=self.limit, at_least=True)
 
 
 def _no_time(name: str, limit: float, quiet_s: float) -> Finding:
-    said = f"the faults left {quiet_s:.1f} s between them, too little to be measured"
+    said = f"only {quiet_s:.1f} s passed between faults, which is too short to measure"
     return Finding(name, Verdict.UNKNOWN, said, limit=limit, at_least=True)
 
 

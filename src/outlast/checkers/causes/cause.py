@@ -61,5 +61,5 @@ class Cause(Documented):
             heading = self.sentence + ("; the first notable log lines:" if self.lines else "")
         else:
             heading = f"cause: {self.sentence}"
-        remedy = [f"what helps: {self.remedy}"] if self.remedy else []
+        remedy = [f"suggestion: {self.remedy}"] if self.remedy else []
         return [heading, *(f"  {line}" for line in self.lines), *remedy]

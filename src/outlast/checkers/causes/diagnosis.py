@@ -31,11 +31,14 @@ _OVERLOAD: Final = Cause(
     remedy="Run the drill on an idle machine, or lower its rate.",
 )
 _FAULT_NOT_PROVED: Final = Cause(
-    "fault-not-proved", "Outlast could not show that every fault was injected, held and healed as planned."
+    "fault-not-proved",
+    "Outlast could not confirm that every fault was injected, stayed in effect and was healed as planned.",
 )
 _NO_FINAL_READ: Final = Cause(
     "no-final-read", "The cluster could not be read after the run, so this check had nothing to compare with."
 )
+_NO_FINAL_READ_SUMMARIES: Final = (no_final_read("").summary, "there is no final read to judge by")
+"""The second is in runs that were stored by release 0.5 or earlier."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +64,9 @@ class Diagnostician:
         try:
             cause = self.cause_of(finding, history)
         except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
-            cause = Cause(sentence=f"{NOT_IDENTIFIED} (the search crashed: {type(error).__name__}: {error})")
+            cause = Cause(
+                sentence=f"{NOT_IDENTIFIED} (the log analysis crashed: {type(error).__name__}: {error})"
+            )
         finding = replace(finding, cause=cause)
         rule = next((rule for rule in self.rules if rule.id == cause.rule), None)
         return self.advise(finding, rule) if self.advise and rule else finding
@@ -72,7 +77,7 @@ class Diagnostician:
             return _OVERLOAD
         if finding.name == "fault_effects" and finding.verdict is not Verdict.FAIL:
             return _FAULT_NOT_PROVED
-        if history.final is None and finding.summary == no_final_read(finding.name, None).summary:
+        if history.final is None and finding.summary in _NO_FINAL_READ_SUMMARIES:
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)
         logged = [*history.said, *_fault_lines(history)]

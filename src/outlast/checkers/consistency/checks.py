@@ -18,7 +18,7 @@ else:
         "outlast.checkers", "linearizable.check logs.log_order transactions.check transactions.long_fork"
     )
 
-_ORDER: Final = "Do the transactions fit into an order?"
+_ORDER: Final = "Did the transactions satisfy the isolation level?"
 
 CHECKS: Final = (
     CheckDefinition("log_order", lambda terms: log_order.LogOrder(terms.workload)),
@@ -35,13 +35,13 @@ CHECKS: Final = (
         extra="transactions",
     ),
     CheckDefinition(
-        "long_fork", lambda _: long_fork.LongFork(), title="Did all see writes in the same order?"
+        "long_fork", lambda _: long_fork.LongFork(), title="Did all clients see writes in the same order?"
     ),
     CheckDefinition(
         "cas_register",
         lambda _: linearizable.Linearizable("cas-register"),
         finding="linearizable",
-        title="Did it behave like a single copy?",
+        title="Was the history linearizable?",
     ),
     CheckDefinition("counter_bounds", lambda _: counter.CounterBounds()),
     CheckDefinition("set_full", lambda terms: set_full.SetFull(terms.limit("stale_read_s") is None)),

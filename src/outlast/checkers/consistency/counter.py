@@ -48,11 +48,11 @@ class CounterBounds:
             wrong += _outside(ops, adds.get(key, none), members, self.initial)
         if not wrong:
             return Finding(
-                self.name, Verdict.PASS, f"{len(reads)} reads, all within bounds", value=0, limit=0
+                self.name, Verdict.PASS, f"all {len(reads):,} reads were within bounds", value=0, limit=0
             )
         evidence = tuple(
             Evidence(
-                f"op {read} read {written(value)}; between {low} and {high} was possible",
+                f"op {read} read {written(value)}, expected a value between {low} and {high}",
                 ops=(read,),
                 details={"value": value, "low": low, "high": high},
             )
@@ -61,7 +61,7 @@ class CounterBounds:
         return Finding(
             self.name,
             Verdict.FAIL,
-            f"{len(wrong)} of {len(reads)} reads are out of bounds: {evidence[0].message}",
+            f"{len(wrong):,} of {len(reads):,} reads are out of bounds: {evidence[0].message}",
             value=len(wrong),
             limit=0,
             anomalies={"out-of-bounds": len(wrong)},
@@ -75,7 +75,7 @@ def _amounts(ops: Ops, adds: I64) -> list[int]:
     for index in adds.tolist():
         value = value_of(ops, index)
         if value is not None and type(value) is not int:
-            raise HistoryError(f"op {index} adds {value!r}, which is no integer")
+            raise HistoryError(f"op {index} adds {value!r}, which is not an integer")
         amount = 1 if value is None else value
         changes.append(-amount if ops.f_names[ops.f[index]] in ("decrement", "dec") else amount)
     return changes

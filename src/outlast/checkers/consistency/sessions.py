@@ -66,7 +66,7 @@ class SessionGuarantees:
             Verdict.FAIL if anomalies else Verdict.PASS,
             f"{listed}: {evidence[0].message}"
             if anomalies
-            else f"{len(chosen)} ops keep what sessions may expect",
+            else f"all {len(chosen):,} operations satisfy the session guarantees",
             value=sum(anomalies.values()),
             limit=0,
             anomalies=anomalies,
@@ -81,7 +81,7 @@ def _refuse_other_versions(ops: Ops, chosen: I64) -> None:
         text = texts[index]
         if text is not None:
             raise HistoryError(
-                f"op {index} has the value {text[:60]}: versions are integers that grow with each write"
+                f"op {index} has the value {text[:60]}, but versions must be integers that increase with each write"
             )
 
 

@@ -22,13 +22,14 @@ from outlast.clock import now_ns
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Ops, Outcome
 from outlast.history.values import freeze, written
+from outlast.history.wording import plural
 
 _SHOWN = 8
 _WHY = {
-    "lost": "was known to be in the set, and no later read saw it",
-    "stale": "was known to be in the set, and a later read missed it",
-    "unexpected": "was read and nobody had added it",
-    "duplicated": "was read twice in one read",
+    "lost": "was in the set, but no later read returned it",
+    "stale": "was in the set, but a later read missed it",
+    "unexpected": "was read, but never added",
+    "duplicated": "appeared twice in one read",
 }
 
 
@@ -65,7 +66,7 @@ class SetFull:
             one_set = _Set.of(ops, changes.get(key, none))
             for read in members.tolist():
                 if now_ns() > deadline:
-                    return Finding(self.name, Verdict.UNKNOWN, f"the deadline passed at read {read}")
+                    return Finding(self.name, Verdict.UNKNOWN, f"the check timed out at read {read}")
                 one_set.see(ops, read)
             elements += len(one_set.codes)
             for name, cases in one_set.wrong(kept).items():
@@ -77,7 +78,13 @@ class SetFull:
             return finding
         return replace(
             finding,
-            summary="; ".join([finding.summary, *map(str, nodes), "checks.stale_read_s allows an age"]),
+            summary="; ".join(
+                [
+                    finding.summary,
+                    *map(str, nodes),
+                    "set checks.stale_read_s to allow stale reads up to a given age",
+                ]
+            ),
             evidence=(*staleness_evidence(history, nodes), *finding.evidence),
             omitted=sum(finding.anomalies.values()) - len(finding.evidence),
         )
@@ -91,7 +98,7 @@ class SetFull:
         )
         guilty = [name for name in anomalies if name != "stale" or self.linearizable]
         listed = ", ".join(f"{count} {name}" for name, count in anomalies.items())
-        said = f"{elements} elements, {reads} reads: {listed or 'every known element was read'}"
+        said = f"{plural(elements, 'element')}, {plural(reads, 'read')}: {listed or 'no element was lost or missed'}"
         verdict = Verdict.FAIL if guilty else Verdict.PASS
         value = len(wrong["lost"])
         return Finding(self.name, verdict, said, value=value, limit=0, anomalies=anomalies, evidence=evidence)

@@ -24,6 +24,7 @@ from outlast.clock import now_ns
 from outlast.history.access import without_probes
 from outlast.history.history import JSON, History
 from outlast.history.op import Outcome
+from outlast.history.wording import plural, rounded_seconds
 from outlast.units import NS_PER_S
 
 ADD: Final = "add"
@@ -39,8 +40,8 @@ class NodeStaleness:
     oldest: int
 
     def __str__(self) -> str:
-        reads = f"{self.reads} stale read{'s' * (self.reads != 1)}"
-        return f"{self.node} served {reads}, up to {self.age_s:.3f} s old"
+        reads = plural(self.reads, "stale read")
+        return f"{self.node} served {reads}, up to {rounded_seconds(self.age_s)} old"
 
 
 def staleness(history: History, deadline: int) -> list[NodeStaleness] | None:
@@ -96,12 +97,12 @@ class StaleReads:
             return nothing_acknowledged(self.name, self.limit)
         nodes = staleness(history, deadline)
         if nodes is None:
-            return Finding(self.name, Verdict.UNKNOWN, "the check ran out of time", limit=self.limit)
+            return Finding(self.name, Verdict.UNKNOWN, "the check timed out", limit=self.limit)
         age_s = nodes[0].age_s if nodes else 0.0
         return Finding(
             self.name,
             Verdict.FAIL if age_s > self.limit else Verdict.PASS,
-            "; ".join(map(str, nodes)) or f"none of {reads} reads was stale",
+            "; ".join(map(str, nodes)) or f"none of {reads:,} reads was stale",
             value=round(age_s, 6),
             limit=self.limit,
             evidence=staleness_evidence(history, nodes),

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.values import acked, nothing_to_judge, value_of
 from outlast.history.history import History
+from outlast.history.wording import plural
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,15 +32,15 @@ class UniqueIds:
             holders[int(ops.key[index]), text].append(index)
         twice = [(text, members) for (_, text), members in holders.items() if len(members) > 1]
         if not twice:
-            return Finding(self.name, Verdict.PASS, f"{len(holders)} ids, all different", value=0, limit=0)
+            return Finding(self.name, Verdict.PASS, f"all {len(holders):,} IDs are unique", value=0, limit=0)
         evidence = tuple(
-            Evidence(f"id {text} was handed out {len(members)} times", ops=tuple(members[:8]))
+            Evidence(f"ID {text} was issued {len(members)} times", ops=tuple(members[:8]))
             for text, members in twice[:8]
         )
         return Finding(
             self.name,
             Verdict.FAIL,
-            f"{len(twice)} ids were handed out more than once, {twice[0][0]} among them",
+            f"{plural(len(twice), 'ID was', 'IDs were')} issued more than once, including {twice[0][0]}",
             value=len(twice),
             limit=0,
             anomalies={"duplicate-id": len(twice)},

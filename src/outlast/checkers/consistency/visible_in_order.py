@@ -55,9 +55,14 @@ class Comments:
                 missing = [(index, value) for index, value in due if value not in seen]
                 if missing:
                     write, value = missing[0]
-                    message = f"op {read} shows op {latest} and not {written(value)}, acknowledged before that began"
+                    message = (
+                        f"op {read} saw the write of op {latest} but not {written(value)}, which was acknowledged "
+                        f"before op {latest} began"
+                    )
                     evidence.append(Evidence(message, (write, latest, read)))
-        return _finding(self.name, "missing-write", evidence, f"{count} reads, none without an earlier write")
+        return _finding(
+            self.name, "missing-write", evidence, f"none of {count:,} reads missed an earlier write"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,11 +82,9 @@ class Sequential:
             values = _subkeys(ops, read)
             there = next((place for place, value in enumerate(values) if value is not None), len(values))
             if None in values[there:]:
-                message = (
-                    f"op {read} found {written(values[there])}, and nothing where an earlier write had been"
-                )
+                message = f"op {read} saw {written(values[there])}, but missed an earlier write"
                 evidence.append(Evidence(message, (read,)))
-        return _finding(self.name, "trailing-nil", evidence, f"{len(reads)} reads, none with a gap")
+        return _finding(self.name, "trailing-nil", evidence, f"none of {len(reads):,} reads had a gap")
 
 
 def _subkeys(ops: Ops, read: int) -> list[object]:
@@ -89,7 +92,7 @@ def _subkeys(ops: Ops, read: int) -> list[object]:
     if int(ops.key[read]) == NONE and isinstance(value, list) and len(value) == 2:
         value = value[1]
     if not isinstance(value, list):
-        raise HistoryError(f"op {read} is no read of [key [values]]: {str(value)[:60]}")
+        raise HistoryError(f"op {read}: expected a read of [key [values]], got {str(value)[:60]}")
     return value
 
 

@@ -26,5 +26,10 @@ class Acknowledged:
         by_function = {name: int((ok & ops.f_is(name)).sum()) for name in ops.f_names}
         by_node = {name: int((ok & (ops.node == code)).sum()) for code, name in enumerate(ops.node_names)}
         said = ", ".join(f"{count} {name}" for name, count in by_function.items() if count)
-        where = ", ".join(f"{count} at {name}" for name, count in by_node.items() if count)
-        return Finding(self.name, Verdict.PASS, f"{said}; {where or 'no node named'}", value=int(ok.sum()))
+        where = ", ".join(f"{count:,} on {name}" for name, count in by_node.items() if count)
+        return Finding(
+            self.name,
+            Verdict.PASS,
+            f"acknowledged operations: {said} ({where or 'on unknown nodes'})",
+            value=int(ok.sum()),
+        )

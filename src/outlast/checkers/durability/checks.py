@@ -36,17 +36,17 @@ def _split_brain(terms: Terms) -> Checker:
 
 CHECKS: Final = (
     CheckDefinition(
-        "acknowledged", lambda _: acknowledged.Acknowledged(), title="Was anything acknowledged at all?"
+        "acknowledged", lambda _: acknowledged.Acknowledged(), title="Did any operation succeed?"
     ),
     CheckDefinition(
         "lost_writes",
         _lost_writes,
         limit=LimitDefinition(
-            "acked_lost", LimitKind.COUNT, "acknowledged writes that are gone", 0, adds_up=True, rank=1
+            "acked_lost", LimitKind.COUNT, "committed writes that were lost (RPO)", 0, adds_up=True, rank=1
         ),
         suits=lambda workload: workload.is_read_back,
         own_ops=True,
-        title="Are all acknowledged writes still there?",
+        title="Did every committed write survive?",
         symptom="lost-writes",
         after_mistake="restorable",
     ),
@@ -54,29 +54,42 @@ CHECKS: Final = (
         "split_brain",
         _split_brain,
         limit=LimitDefinition(
-            "two_writers_s", LimitKind.SECONDS, "time in which two nodes took writes", 0, rank=2
+            "two_writers_s",
+            LimitKind.SECONDS,
+            "time during which two nodes accepted writes (split brain)",
+            0,
+            rank=2,
         ),
         suits=lambda workload: workload.has_writes and workload.names_timelines,
         own_ops=True,
-        title="Did two nodes take writes?",
+        title="Did two nodes accept writes at the same time?",
         symptom="two-writers",
     ),
     CheckDefinition(
         "restorable",
         lambda terms: restorable.Restorable(terms.workload),
         limit=LimitDefinition(
-            "restorable", LimitKind.FACT, "backup and archive bring back what was acknowledged", rank=21
+            "restorable",
+            LimitKind.FACT,
+            "the backup and the WAL archive restore every committed write",
+            rank=21,
         ),
         suits=lambda workload: workload.has_unique_writes and workload.is_read_back,
-        title="Does the backup bring back what it must, and nothing else?",
+        title="Does the backup restore exactly the expected data?",
         symptom="restore",
     ),
     CheckDefinition(
         "replicas_equal",
         lambda _: replicas_equal.ReplicasEqual(),
         Per.DRILL,
-        LimitDefinition("replicas_equal", LimitKind.FACT, "the same content on every node", True, rank=3),
-        title="Do all nodes hold the same?",
+        LimitDefinition(
+            "replicas_equal",
+            LimitKind.FACT,
+            "every node has the same data at the end of the run",
+            True,
+            rank=3,
+        ),
+        title="Do all nodes have the same data?",
         awaited=True,
         late_anomalies=frozenset({"missing"}),
         symptom="node-behind",

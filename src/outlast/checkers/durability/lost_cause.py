@@ -29,15 +29,15 @@ from outlast.history.history import POWER_LOSS, History, NodeObservation
 from outlast.history.op import Outcome
 
 CAUSES: Final = {
-    "sync-wait-cancelled": "the wait for its standby was cancelled, so that it was safe on one node only",
-    "synchronous_commit-off": "the server waited for no standby, since synchronous_commit was off or local",
-    "unflushed": "synchronous_commit was off, and the server went down before it had written the commit",
-    "async": "the server waited for no standby: replication was asynchronous",
-    "fsync-off": "it was on no disk: fsync was off, and power was lost before it got there by itself",
-    "before-sync": "it was acknowledged before it was on a disk, though fsync was on, and power was lost",
-    "rewound": "a standby was waited for, but the timeline that survived had branched off before it",
-    "removed": "its timeline survived, so something removed it",
-    "unknown": "what the server waited for was not observed",
+    "sync-wait-cancelled": "the wait for a synchronous standby was cancelled, so only one node had the commit",
+    "synchronous_commit-off": "synchronous_commit was off or local, so the server did not wait for a standby",
+    "unflushed": "synchronous_commit was off, and the server went down before it had flushed the commit",
+    "async": "replication was asynchronous, so the server did not wait for a standby",
+    "fsync-off": "fsync was off, and power was lost before the commit reached the disk",
+    "before-sync": "fsync was on, but the commit was acknowledged before it reached the disk, and then power was lost",
+    "rewound": "the server waited for a standby, but the surviving timeline forked before the commit",
+    "removed": "the commit is on the surviving timeline, so something deleted the row later",
+    "unknown": "the server's replication mode at that time is unknown",
 }
 """Each cause, as a sentence's end."""
 
@@ -107,7 +107,7 @@ class LostCause:
     def counted(self, ops: Iterable[int]) -> str:
         """Return the causes of many losses in words: ``async (12), rewound (1)``."""
         counts = Counter(self.of(op) for op in ops)
-        return ", ".join(f"{cause} ({count})" for cause, count in counts.most_common())
+        return ", ".join(f"{cause} ({count:,})" for cause, count in counts.most_common())
 
     def branched_before(self, op: int) -> tuple[int, int] | None:
         """Return the (timeline, LSN) at which the survivors left an op's timeline, if that is before the op."""
@@ -138,10 +138,10 @@ class LostCause:
             and found_in(np.sort(values[self._workload]), ops.value[op : op + 1]).all()
         ]
         if holders:
-            return f"its row still lies on {', '.join(holders)}"
+            return f"the data is still on {', '.join(holders)}"
         away = [name for name in final.missing if name not in final.strays]
         if node in away:
-            return f"its row may still lie on {node}, which did not come back"
+            return f"the data may still be on {node}, which did not come back"
         if away:
-            return f"its row is on no node that answers; {', '.join(away)} did not"
-        return "its row lies on no node any more"
+            return f"no reachable node has the data (unreachable: {', '.join(away)})"
+        return "no node has the data any more"

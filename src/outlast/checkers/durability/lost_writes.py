@@ -82,15 +82,15 @@ class LostWrites:
         }
         cause = LostCause(history, self.workload)
         evidence = [
-            *_evidence(history, lost, cause, "was acknowledged {} and is gone"),
-            *_evidence(history, refused, None, "was refused, certainly not done, and is there"),
-            *_value_evidence(self.workload, phantoms, "is there and nobody wrote it"),
-            *_value_evidence(self.workload, duplicates, "is there more than once"),
+            *_evidence(history, lost, cause, "was acknowledged {}, and is missing"),
+            *_evidence(history, refused, None, "was reported as failed, but is present"),
+            *_value_evidence(self.workload, phantoms, "is present, but no client wrote it"),
+            *_value_evidence(self.workload, duplicates, "is present more than once"),
             *_evidence(
                 history,
                 local_lost,
                 cause,
-                "was reported as committed locally, with a warning, {} and is gone",
+                "was acknowledged {}, with a warning that it was committed locally only, and is missing",
             ),
         ]
         if len(lost):
@@ -145,17 +145,20 @@ def _acked_between(history: History, lost: I64) -> tuple[float, float]:
 def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cause: LostCause) -> str:
     if len(lost):
         first_s, last_s = _acked_between(history, lost)
-        said = f"{len(lost)} of {acks} acknowledged writes are lost, acked {first_s:.3f} to {last_s:.3f} s in"
+        said = (
+            f"{len(lost):,} of {acks:,} acknowledged writes are lost (acknowledged from {first_s:.1f} s to "
+            f"{last_s:.1f} s)"
+        )
         said += f"; cause: {cause.counted(lost.tolist())}"
     else:
-        said = f"all {acks} acknowledged writes are there"
+        said = f"all {acks:,} acknowledged writes are present"
     phrases = {
         "local_lost": "lost after a warning that they were committed locally only",
-        "failed_but_present": "refused and yet there",
-        "phantom": "written by nobody",
-        "duplicate": "there more than once",
+        "failed_but_present": "reported as failed but present",
+        "phantom": "present but never written",
+        "duplicate": "present more than once",
     }
-    return "; ".join([said, *(f"{counts[name]} {text}" for name, text in phrases.items() if counts[name])])
+    return "; ".join([said, *(f"{counts[name]:,} {text}" for name, text in phrases.items() if counts[name])])
 
 
 def _evidence(history: History, indices: I64, cause: LostCause | None, what: str) -> list[Evidence]:
@@ -169,9 +172,9 @@ def _evidence(history: History, indices: I64, cause: LostCause | None, what: str
             branch = cause.branched_before(index)
             if branch is not None:
                 details["branched_at"] = format_lsn(branch[1])
-                message += f": timeline {branch[0]} had branched off at {format_lsn(branch[1])}, before it"
+                message += f" (timeline {branch[0]} forked earlier, at {format_lsn(branch[1])})"
             details["where"] = cause.where(index)
-            message += f"; {CAUSES[str(details['cause'])]}; {details['where']}"
+            message += f": {CAUSES[str(details['cause'])]}; {details['where']}"
         evidence.append(Evidence(message, (index,), details))
     return evidence
 
@@ -183,7 +186,7 @@ def _row(history: History, index: int, details: dict[str, JSON]) -> str:
     """
     ops = history.ops
     if (row_name := workload_member(ops.f_names[int(ops.f[index])], "row_name")) is None:
-        return str(details["value"])
+        return f"write {details['value']}"
     told = list_of(ops, index)
     name = row_name(int(ops.value[index]))
     if not told:
@@ -197,7 +200,7 @@ def _value_evidence(workload: str, values: I64, what: str) -> list[Evidence]:
     evidence = []
     for value in values[:EVIDENCE_MAX].tolist():
         if value == NOT_OURS:
-            evidence.append(Evidence(f"a row that holds no value of {workload} {what}", (), {"value": None}))
+            evidence.append(Evidence(f"a row without a valid {workload} value {what}", (), {"value": None}))
         else:
             name = (workload_member(workload, "row_name") or str)(value)
             evidence.append(Evidence(f"{name} {what}", (), {"value": value}))

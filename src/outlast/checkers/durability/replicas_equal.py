@@ -9,6 +9,7 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import no_final_read, nothing_acknowledged
 from outlast.history.history import NO_TABLE, FinalRead, History, NodeContent, excused_nodes
 from outlast.history.op import Outcome
+from outlast.history.wording import plural
 from outlast.units import format_lsn
 
 
@@ -40,13 +41,20 @@ class ReplicasEqual:
             said = ", ".join(f"{count} {name}" for name, count in anomalies.items())
             evidence = (*different, *behind, *missing)
             return Finding(
-                self.name, Verdict.FAIL, f"the nodes do not agree: {said}", False, True, anomalies, evidence
+                self.name,
+                Verdict.FAIL,
+                f"the nodes do not have the same data: {said}",
+                False,
+                True,
+                anomalies,
+                evidence,
             )
         read = {content.node for content in final.contents}
         left_out = ", ".join(sorted(_observed(history, final) - read))
         if len(final.contents) < 2 and left_out:
             summary = (
-                f"nothing to compare, as the fault on {left_out} is never healed; set replicas_equal: false"
+                f"cannot compare the nodes, because the fault on {left_out} is never healed; set replicas_equal: "
+                "false"
             )
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=True)
         if len(final.contents) < 2:
@@ -56,9 +64,9 @@ class ReplicasEqual:
         if not history.ops.outcome_is(Outcome.OK).any():
             return nothing_acknowledged(self.name, True)
         rows = sum(final.contents[0].row_counts.values())
-        said = f"{len(final.contents)} nodes hold the same {rows} rows"
+        said = f"{len(final.contents)} nodes have the same {plural(rows, 'row')}"
         said += f" at {format_lsn(final.lsn)}" if final.lsn else ""
-        said += f"; not compared, because of heal: never: {left_out}" if left_out else ""
+        said += f"; {left_out} could not be compared (heal: never)" if left_out else ""
         return Finding(self.name, Verdict.PASS, said, value=True, limit=True)
 
 
@@ -79,10 +87,14 @@ def _missing(node: str) -> Evidence:
 
 def _behind(content: NodeContent, final: FinalRead) -> Evidence:
     return Evidence(
-        f"{content.node} was read at {format_lsn(content.lsn)}, before the primary's {format_lsn(final.lsn)}",
+        f"{content.node} was at {format_lsn(content.lsn)}, behind the primary at {format_lsn(final.lsn)}",
         (),
         {"node": content.node, "lsn": format_lsn(content.lsn)},
     )
+
+
+def _table_size(rows: int | None) -> str:
+    return "no table" if rows is None else plural(rows, "row")
 
 
 def _differences(final: FinalRead) -> list[Evidence]:
@@ -96,9 +108,8 @@ def _differences(final: FinalRead) -> list[Evidence]:
             if content.table_hashes.get(table) != reference.table_hashes.get(table):
                 rows, expected = content.row_counts.get(table), reference.row_counts.get(table)
                 message = (
-                    f"{table} on {content.node} differs from {reference.node}: "
-                    f"{'no such table' if rows is None else f'{rows} rows'} against "
-                    f"{'none' if expected is None else expected}"
+                    f"{table} on {content.node} differs from {reference.node}: expected {_table_size(expected)}, got "
+                    f"{_table_size(rows)}"
                 )
                 differences.append(Evidence(message, (), {"node": content.node, "table": table}))
     return differences

@@ -77,9 +77,11 @@ class Restorable:
         }
         evidence = [
             Evidence(_where(read), (), {"backup": read.backup, "target": read.target, "took_s": read.took_s}),
-            *_evidence(history, lost, "was acknowledged {} and is not in what was restored"),
-            *_evidence(history, wrong, "was sent after the instant and is there; it was acknowledged {}"),
-            *_evidence(history, refused, "was refused and is there; it was answered {}"),
+            *_evidence(history, lost, "was acknowledged {}, but is missing from the restored database"),
+            *_evidence(
+                history, wrong, "was sent after the recovery target, but was restored; it was acknowledged {}"
+            ),
+            *_evidence(history, refused, "was reported as failed {}, but was restored"),
         ]
         return Finding(
             self.name,
@@ -95,8 +97,8 @@ class Restorable:
 
 def _where(read: RestoredRead) -> str:
     return (
-        f"{read.backup} and the archive to {read.target}: timeline {read.timeline} from {format_lsn(read.lsn)}, "
-        f"writable after {read.took_s:.1f} s"
+        f"restored {read.backup} and the WAL archive up to {read.target} in {read.took_s:.1f} s; timeline "
+        f"{read.timeline} starts at {format_lsn(read.lsn)}"
     )
 
 
@@ -104,13 +106,13 @@ def _summary(history: History, read: RestoredRead, acks: int, later: int, counts
     if read.before_ns is None:
         by, after = "", ""
     else:
-        by = f" by {seconds_in(history, read.before_ns):.3f} s"
-        after = f", {counts['later']} of {later} of later"
-    there = f"{acks - counts['lost']} of {acks} writes acknowledged{by} are there{after}"
+        by = f" by {seconds_in(history, read.before_ns):.1f} s"
+        after = f", and {counts['later']:,} of {later:,} later writes"
+    there = f"found {acks - counts['lost']:,} of {acks:,} writes acknowledged{by}{after}"
     phrases = {
-        "failed_but_present": "refused and yet there",
-        "phantom": "written by nobody",
-        "duplicate": "there more than once",
+        "failed_but_present": "reported as failed but present",
+        "phantom": "present but never written",
+        "duplicate": "present more than once",
     }
     odd = [f"{counts[name]} {text}" for name, text in phrases.items() if counts[name]]
     return "; ".join([f"restored in {read.took_s:.1f} s: {there}", *odd])
@@ -120,5 +122,7 @@ def _evidence(history: History, indices: I64, what: str) -> list[Evidence]:
     evidence = []
     for index in indices[:EVIDENCE_MAX].tolist():
         details = details_of(history, index)
-        evidence.append(Evidence(f"{details['value']} {what.format(served(details))}", (index,), details))
+        evidence.append(
+            Evidence(f"write {details['value']} {what.format(served(details))}", (index,), details)
+        )
     return evidence

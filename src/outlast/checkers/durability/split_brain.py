@@ -19,6 +19,7 @@ from outlast.checkers.durability.writes import (
 )
 from outlast.history.history import History
 from outlast.history.op import I64, Mask, Outcome
+from outlast.history.wording import plural, rounded_seconds
 from outlast.units import NS_PER_S
 
 
@@ -56,7 +57,10 @@ class SplitBrain:
         unnamed = np.flatnonzero(acks_of(history, self.workload) & (ops.timeline <= 0))
         if not len(acks):
             return Finding(
-                self.name, Verdict.UNKNOWN, "no acknowledgement names its timeline", limit=self.limit
+                self.name,
+                Verdict.UNKNOWN,
+                "cannot detect split brain, because no acknowledged write reports its timeline",
+                limit=self.limit,
             )
         late, newer = _late_acks(history, acks)
         shared = _shared_timelines(history, acks)
@@ -70,13 +74,13 @@ class SplitBrain:
         for index, other in zip(late[:EVIDENCE_MAX].tolist(), newer[:EVIDENCE_MAX].tolist(), strict=True):
             details = details_of(history, index)
             message = (
-                f"{details['value']} was invoked after timeline {int(ops.timeline[other])} had acknowledged "
-                f"{int(ops.value[other])}, and acknowledged {served(details)}"
+                f"write {details['value']} was acknowledged {served(details)}, although it was sent after timeline "
+                f"{int(ops.timeline[other])} had acknowledged write {int(ops.value[other])}"
             )
             evidence.append(Evidence(message, (index, other), details))
         summary = _summary(len(late), value, len(shared), len(between))
         if len(unnamed) and not failed:
-            summary += f", as far as they are named: {len(unnamed)} acknowledgements name no timeline"
+            summary += f"; {plural(len(unnamed), 'write')} reported no timeline and could not be checked"
         return Finding(
             self.name,
             Verdict.FAIL if failed else Verdict.UNKNOWN if len(unnamed) else Verdict.PASS,
@@ -140,8 +144,9 @@ def _between(history: History, acks: I64, unnamed: I64) -> list[tuple[str, tuple
         )
         for index in unnamed[inside & (ops.node[unnamed] != code)].tolist():
             message = (
-                f"{ops.node_name(index)} acknowledged {int(ops.value[index])} between {int(ops.value[first])} and "
-                f"{int(ops.value[last])}, which {ops.node_names[code]} acknowledged on timeline {number}"
+                f"{ops.node_name(index)} acknowledged write {int(ops.value[index])} between writes "
+                f"{int(ops.value[first])} and {int(ops.value[last])}, which {ops.node_names[code]} acknowledged on "
+                f"timeline {number}"
             )
             found.setdefault(index, (message, (index, first, last)))
     return list(found.values())
@@ -150,14 +155,19 @@ def _between(history: History, acks: I64, unnamed: I64) -> list[tuple[str, tuple
 def _summary(late: int, value: float, shared: int, between: int) -> str:
     parts = []
     if value:
-        parts.append(f"two writers for {value:.3f} s")
+        parts.append(f"two nodes accepted writes for {rounded_seconds(value)}")
     if late:
-        parts.append(f"{late} writes acknowledged on a timeline already left")
+        parts.append(
+            f"{plural(late, 'write was', 'writes were')} acknowledged on an old timeline after a newer one had "
+            "started"
+        )
     if shared:
-        parts.append(f"{shared} timelines written by more than one node")
+        parts.append(f"{plural(shared, 'timeline was', 'timelines were')} written by more than one node")
     if between:
-        parts.append(f"{between} writes acknowledged by one node while another did on one timeline")
-    return "; ".join(parts) or "never two writers"
+        parts.append(
+            f"one node acknowledged {plural(between, 'write')} while another was also accepting writes"
+        )
+    return "; ".join(parts) or "only one node accepted writes at a time"
 
 
 def _late_acks(history: History, acks: I64) -> tuple[I64, I64]:

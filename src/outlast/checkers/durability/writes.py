@@ -71,7 +71,7 @@ def nothing_acknowledged(name: str, limit: JSON = None) -> Finding:
 
 def no_final_read(name: str, limit: JSON = None) -> Finding:
     """Return the finding on a history without the final read that would tell which writes survived."""
-    return Finding(name, Verdict.UNKNOWN, "there is no final read to judge by", limit=limit)
+    return Finding(name, Verdict.UNKNOWN, "the data could not be read back after the run", limit=limit)
 
 
 def seconds_in(history: History, at_ns: int) -> float:
@@ -106,4 +106,4 @@ def served(details: dict[str, JSON]) -> str:
     )
     if "offset" in details:
         place = f" at offset {details['offset']}"
-    return f"by {details['node'] or 'an unknown node'}{place}, {details['at_s']:.3f} s into the load"
+    return f"by {details['node'] or 'an unknown node'}{place}, {details['at_s']:.3f} s into the run"

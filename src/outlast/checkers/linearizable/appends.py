@@ -31,7 +31,7 @@ from outlast.checkers.linearizable.models import Model
 from outlast.checkers.linearizable.zones import judge_zones
 from outlast.history.op import NEVER, Ops
 
-_TEST: Final = "the order of appends in what was got"
+_TEST: Final = "comparing the order of appends across reads"
 _WAYS_MAX: Final = 16
 _UNREAD_MAX: Final = 200
 """Appends in a row, with no get of a text in between, that are traced back."""
@@ -153,7 +153,9 @@ def _trace(said: Intervals, ops: list[_Op], initial: Hashable) -> dict[int, int]
         if not ways:
             op = int(said.op[place])
             return Violation(
-                f"op {op} got {text[:200]!r}, which no order of puts and appends leaves at that time", op, ()
+                f"op {op} read {text[:200]!r}, which no order of puts and appends can produce at that time",
+                op,
+                (),
             )
         if len(ways) > 1:
             raise _AmbiguousError
@@ -161,7 +163,7 @@ def _trace(said: Intervals, ops: list[_Op], initial: Hashable) -> dict[int, int]
         while way.before is not None and follows.get(way.place) is not way.before:
             if way.place in follows:
                 op, other = int(said.op[place]), int(said.op[way.place])
-                return Violation(f"op {op} shows the append of op {other} in a second place", op, (other,))
+                return Violation(f"op {op} saw the append of op {other} at a second position", op, (other,))
             follows[way.place] = way.before
             way = way.before
     return {place: way.place for place, way in follows.items()}

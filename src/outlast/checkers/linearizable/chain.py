@@ -22,7 +22,7 @@ from outlast.checkers.values import each_key
 from outlast.history.op import I64, NEVER, NONE, Ops, Outcome
 from outlast.history.values import written
 
-_TEST = "the order of what the reads saw"
+_TEST = "ordering the sets that were read"
 
 
 def chain(model: Model, ops: Ops) -> Decision:
@@ -88,11 +88,9 @@ class _AddOnly:
             for element in members - known:
                 begin, add = self.begun.get(element, (NEVER, -1))
                 if add < 0:
-                    return Violation(f"op {op} saw {written(element)}, which nobody added", op, ())
+                    return Violation(f"op {op} saw {written(element)}, which was never added", op, ())
                 if begin > end:
-                    message = (
-                        f"op {op} saw {written(element)} and ended before op {add}, which added it, began"
-                    )
+                    message = f"op {op} saw {written(element)}, but completed before op {add} began to add it"
                     return Violation(message, op, (add,))
             known = members
             self.size[op] = len(members)
@@ -108,8 +106,8 @@ class _AddOnly:
             if not seen <= members:
                 gone, other = next(iter(seen - members)), next(iter(members - seen), None)
                 message = (
-                    f"op {last_read} saw {written(gone)} and op {op} did not, "
-                    f"which saw {written(other)}, and op {last_read} not"
+                    f"op {last_read} saw {written(gone)} but not {written(other)}, while op {op} saw "
+                    f"{written(other)} but not {written(gone)}"
                 )
                 return Violation(message, op, (last_read,))
             entering = members - seen
@@ -121,7 +119,10 @@ class _AddOnly:
                 latest = max([latest, *(self.begun[element] for element in entering)])
             end = int(self.ops.complete_pos[op])
             if end < latest[0]:
-                message = f"op {op} ended before op {latest[1]} began, and saw what must come after that"
+                message = (
+                    f"op {op} completed before op {latest[1]} began, but saw a state that must come after op "
+                    f"{latest[1]}"
+                )
                 return Violation(message, op, (latest[1],))
             following = max(following, latest, (int(self.ops.invoke_pos[op]), op))
             seen, last_read = members, op
@@ -134,6 +135,7 @@ class _AddOnly:
         if end > latest[0]:
             return None
         message = (
-            f"op {add} had added {written(element)} before op {latest[1]} began, after which it must come"
+            f"op {add} added {written(element)} before op {latest[1]} began, but the reads place it after op "
+            f"{latest[1]}"
         )
         return Violation(message, latest[1], (add,))

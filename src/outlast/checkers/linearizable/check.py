@@ -33,6 +33,7 @@ from outlast.checkers.linearizable.sat import solve
 from outlast.gc_pause import pause_gc
 from outlast.history.history import JSON, History
 from outlast.history.op import NEVER, NONE, Ops, Outcome
+from outlast.history.wording import plural
 
 _SLICE_STEPS = 20_000
 """Configurations between two looks at the clock and the memory: about 60 ms."""
@@ -113,11 +114,11 @@ class Linearizable:
         return Finding(
             self.name,
             Verdict.UNKNOWN,
-            f"{reason} after {steps} configurations: {unfinished} has {len(culprit.ops)} ops, "
-            f"the search stood at {low}; no violation found so far",
+            f"{reason} after {steps:,} configurations, with {low:,} of the {len(culprit.ops):,} operations on "
+            f"{unfinished} ordered; no violation found so far",
             evidence=(
                 Evidence(
-                    f"{reason} before the search ended",
+                    f"{reason} before the search finished",
                     details={"configurations": steps, "object": culprit.key, "linearized": low},
                 ),
             ),
@@ -130,18 +131,24 @@ class Linearizable:
 
 def _passed(ops: Ops, decision: Decision | None, races: list[_Race]) -> str:
     if not len(ops):
-        return f"no {'ops before the first drain' if 'drain' in ops.f_names else 'client operations: nothing to judge'}"
+        return (
+            "no operations before the first drain"
+            if "drain" in ops.f_names
+            else "no client operations to check"
+        )
     acked = ops.outcome_is(Outcome.OK)
     count = len(races)
     how = []
     if decision is not None and decision.decided.any():
         count += len(np.unique(ops.key[decision.decided]))
-        how.append(f"by {decision.test}")
-    how += {f"by {race.winner}" for race in races if race.winner}
+        how.append(f"verified by {decision.test}")
+    how += {f"verified by {race.winner}" for race in races if race.winner}
     if races or not how:
         how.append(f"{sum(race.history.search.steps for race in races)} configurations searched")
-    plural = "s" * (count != 1)
-    return f"linearizable: {np.count_nonzero(acked)} acknowledged ops on {count} object{plural}, {', '.join(how)}"
+    return (
+        f"linearizable: {plural(np.count_nonzero(acked), 'acknowledged operation')} on {plural(count, 'object')}, "
+        f"{', '.join(how)}"
+    )
 
 
 def _violated(model: Model, ops: Ops, decision: Decision, deadline: int) -> Evidence:
@@ -226,5 +233,5 @@ def _search(races: list[_Race], deadline: int, memory_bytes_max: int) -> tuple[_
             for cache in (search.seen, search.seen_using, search.stack):
                 cache.clear()
         if time.monotonic_ns() > deadline and waiting:
-            return waiting[-1], "the deadline passed"
+            return waiting[-1], "the check timed out"
     return None

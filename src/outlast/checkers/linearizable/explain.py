@@ -12,6 +12,7 @@ from outlast.checkers.linearizable.search import OPEN, Search
 from outlast.checkers.values import place_of
 from outlast.history.op import Ops
 from outlast.history.values import written
+from outlast.history.wording import plural
 
 _SHOWN_OPS = 8
 _PREFIX_STEPS = 100_000
@@ -40,8 +41,8 @@ def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
     left = " or ".join(states[:4]) + (" or …" if len(states) > 4 else "")
     did = describe(ops, number, automaton.calls[search.calls[blocked]])
     message = (
-        f"{where}op {number} cannot be placed: {did}, "
-        f"but whatever the order of the {returned} ops that returned before it, the state is {left}"
+        f"{where}op {number} cannot be linearized: {did}, but every order of the {plural(returned, 'operation')} "
+        f"that completed before it leaves the state {left}"
     )
     return Evidence(
         message,
@@ -63,10 +64,14 @@ def explain_answers(culprit: ObjectHistory, ops: Ops, unexplained: tuple[int, ..
     calls = {span.op: span.call for span in culprit.spans()}
     shown = unexplained[-_SHOWN_OPS:]
     listed = ", ".join(f"op {op} ({describe(ops, op, calls[op])})" for op in shown)
-    more = f" together with {len(unexplained) - len(shown)} earlier ones" if shown != unexplained else ""
+    more = (
+        f" together with {plural(len(unexplained) - len(shown), 'earlier operation')}"
+        if shown != unexplained
+        else ""
+    )
     where = f"{culprit.automaton.model.name} {culprit.key}: " if culprit.key is not None else ""
     return Evidence(
-        f"{where}no order of the ops explains {listed}{more}; found by {method}",
+        f"{where}no order of the operations explains {listed}{more} (found by {method})",
         ops=shown,
         details={"object": culprit.key, "test": method},
     )
@@ -113,7 +118,7 @@ def describe(ops: Ops, number: int, call: Call) -> str:
     value = call.value
     if isinstance(value, tuple) and call.f == "cas":
         expected = written(value[0])
-        did = f"cas {expected} to {written(value[1])}" if len(value) == 2 else f"missed a cas from {expected}"
+        did = f"cas {expected} to {written(value[1])}" if len(value) == 2 else f"failed a cas from {expected}"
     else:
         did = call.f if value == UNKNOWN else f"{call.f} {written(value)}"
     place = place_of(ops, number)

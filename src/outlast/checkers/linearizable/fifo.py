@@ -21,7 +21,7 @@ from outlast.checkers.linearizable.models import Model
 from outlast.checkers.linearizable.stays import Stays, next_free
 from outlast.history.op import I64, Mask, Ops
 
-_TEST = "the order of elements, each enqueued once"
+_TEST = "ordering the uniquely enqueued elements"
 
 
 def fifo(model: Model, ops: Ops) -> Decision:
@@ -48,7 +48,11 @@ def _due(stays: Stays) -> I64:
 def _wrong_order(stays: Stays, due: I64) -> Violation | None:
     """Return an element that came out, but only after one that went in later."""
     wrong = np.flatnonzero((stays.out >= 0) & (due < stays.out_begin))
-    return _overtaken(stays, int(wrong[np.argmin(due[wrong])]), due, "came out later") if len(wrong) else None
+    return (
+        _overtaken(stays, int(wrong[np.argmin(due[wrong])]), due, "was dequeued later")
+        if len(wrong)
+        else None
+    )
 
 
 def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
@@ -59,8 +63,8 @@ def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
     culprit = int(ops.op[stays.out[other]])
     out = () if stays.out[element] < 0 else (int(ops.op[stays.out[element]]),)
     return Violation(
-        f"op {culprit} dequeued {other_name}, and {name}, which op {first} had enqueued before op {second} "
-        f"enqueued {other_name}, {when}",
+        f"op {culprit} dequeued {other_name} out of order: {name} was enqueued first (op {first}, before op "
+        f"{second}) but {when}",
         culprit,
         (int(first), int(second), *out),
     )
@@ -85,7 +89,7 @@ def _short(stays: Stays, due: I64, missing: Mask) -> I64:
 
 def _too_few(stays: Stays, due: I64, missing: Mask) -> Violation | None:
     short = _short(stays, due, missing)
-    return _overtaken(stays, int(short[0]), due, "had not come out") if len(short) else None
+    return _overtaken(stays, int(short[0]), due, "had not been dequeued") if len(short) else None
 
 
 def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:

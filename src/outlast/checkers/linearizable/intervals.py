@@ -235,9 +235,11 @@ def unheard_of(
     op, what = int(ops.op[place]), ops.name(int(wanted[worst]))
     if there[worst]:
         maker = int(ops.op[makes[at[worst]]])
-        message = f"op {op} {verbs[0]} {what} and ended before op {maker}, which {verbs[1]} it, began"
+        message = (
+            f"op {op} {verbs[0]} {what}, but completed before the start of op {maker}, which {verbs[1]} it"
+        )
         return Violation(message, op, (maker,))
-    return Violation(f"op {op} {verbs[0]} {what}, which nobody {verbs[1]}", op, ())
+    return Violation(f"op {op} {verbs[0]} {what}, which no operation {verbs[1]}", op, ())
 
 
 def chains(follows: I64) -> tuple[I64, I64]:

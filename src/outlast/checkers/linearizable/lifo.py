@@ -25,7 +25,7 @@ from outlast.checkers.linearizable.models import Model
 from outlast.checkers.linearizable.stays import Stays, next_free
 from outlast.history.op import I64, Ops
 
-_TEST: Final = "the order of elements, each pushed once"
+_TEST: Final = "ordering the uniquely pushed elements"
 _WORK_MAX: Final = 300_000_000
 """Elements looked at, about 5 s: a stack as deep as the history is long is looked at again for each of them."""
 
@@ -116,8 +116,8 @@ def _crossed(stays: Stays, pile: I64) -> Violation:
     involved = [int(ops.op[stays.into[each]]) for each in (first, last)]
     involved += [int(ops.op[stays.out[each]]) for each in (first, last) if stays.out[each] >= 0]
     return Violation(
-        f"{one}, the first of {len(pile)} elements that lay on each other, was popped before {other}, the last, "
-        "and none of them can have been below all others",
+        f"no stack order explains {len(pile)} overlapping elements: the first, {one}, was popped before the last, "
+        f"{other}, and none of them can have been at the bottom",
         involved[-1],
         tuple(involved[:-1]),
     )

@@ -85,7 +85,7 @@ def _cas_register(state: Any, call: Call) -> Next:
     if call.f != "cas":
         return _register(state, call)
     if not isinstance(call.value, tuple) or not 1 <= len(call.value) <= 2:
-        raise ValueError(f"a cas takes [expected new], not {call.value!r}")
+        raise ValueError(f"a cas requires [expected new], got {call.value!r}")
     if is_miss(call):
         return (state,) if call.value[0] != state else None
     expected, new = call.value
@@ -144,7 +144,7 @@ def _semaphore(state: int, call: Call) -> Next:
     """Permits that are free. A release is always legal, as Dijkstra's V is."""
     permits = 1 if call.value is None else call.value
     if type(permits) is not int or permits < 0:
-        raise ValueError(f"a semaphore takes permits, not {permits!r}")
+        raise ValueError(f"expected a number of permits, got {permits!r}")
     if call.f == "release":
         return (state + permits,)
     return (state - permits,) if state >= permits else None
@@ -183,7 +183,7 @@ def _counter(state: int, call: Call) -> Next:
         return (state,) if call.value in (UNKNOWN, state) else None
     amount = 1 if call.value in (None, UNKNOWN) else call.value
     if not isinstance(amount, int):
-        raise ValueError(f"a counter adds integers, not {amount!r}")
+        raise ValueError(f"expected an integer to add to the counter, got {amount!r}")
     return (state - amount,) if call.f in ("decrement", "dec") else (state + amount,)
 
 

@@ -20,7 +20,7 @@ from outlast.errors import HistoryError
 from outlast.history.op import I64, NONE, Mask, Ops, Outcome
 from outlast.history.values import Atom, freeze
 
-UNOBSERVED: Final = Atom("a value that nobody reads")
+UNOBSERVED: Final = Atom("a value that is never read")
 """Stands for every value of a crashed write that no read and no cas ever names."""
 
 
@@ -138,8 +138,8 @@ def refuse_unknown_functions(model: Model, ops: Ops) -> None:
     if strange.any():
         index = int(np.flatnonzero(strange)[0])
         raise UnknownFunctionError(
-            f"op {index} calls :{ops.f_names[ops.f[index]]}, which a {model.name} does not have",
-            hint=f"a {model.name} has {', '.join(sorted(model.functions))}; --model chooses another",
+            f"op {index} calls :{ops.f_names[ops.f[index]]}, which the {model.name} model does not support",
+            hint=f"choose another model with --model; {model.name} supports {', '.join(sorted(model.functions))}",
         )
 
 
@@ -269,7 +269,7 @@ def _intern(model: Model, f: str, number: int | None, text: str | None, seen: di
         call = Call(f, decode(model.name, f, number, text))
         model.step(model.initial, call)
     except (ValueError, TypeError) as error:
-        raise HistoryError(f":{f} {text or number} is no call of a {model.name}: {error}") from None
+        raise HistoryError(f":{f} {text or number} is not a valid {model.name} operation: {error}") from None
     return seen.setdefault(call, len(seen))
 
 

@@ -99,11 +99,13 @@ class Stays:
         ops, op = self.ops, int(self.ops.op[place])
         over = np.flatnonzero((self.into_end <= ops.begin[place]) & (self.out_begin > ops.begin[place]))
         if not len(over):
-            return Violation(f"op {op} found the {what} empty, and at no moment of it it was", op, ())
+            return Violation(
+                f"op {op} found the {what} empty, but it was never empty while that operation ran", op, ()
+            )
         there = self.into[over[np.argmax(self.out_begin[over])]]
         name, maker = ops.values.name(int(ops.value[there])), int(ops.op[there])
         return Violation(
-            f"op {op} found the {what} empty, and {name}, which op {maker} had put in, was there",
+            f"op {op} found the {what} empty, but it contained {name}, added by op {maker}",
             op,
             (maker,),
         )

@@ -46,13 +46,13 @@ def zones(model: Model, ops: Ops) -> Decision:
     reads, cas = ops.f_is("read")[all_ops.op], ops.f_is("cas")[all_ops.op]
     initial = all_ops.values.code(model.initial)
     decided, violation = judge_zones(all_ops, reads, initial)
-    tests = {"zones, each value written once"} if violation or decided.any() else set()
+    tests = {"the zone test for unique writes"} if violation or decided.any() else set()
     starts = np.searchsorted(all_ops.key, np.arange(len(decided) + 1))
     for key in () if violation else np.flatnonzero(~decided & (np.diff(starts) >= SWEPT_OPS)).tolist():
         own = slice(starts[key], starts[key + 1])
         if not cas[own].any() and sweep(all_ops.only(own), ~reads[own], initial):
             decided[key] = True
-            tests.add("a sweep that found an order")
+            tests.add("a sweep that found a valid order")
     mask = np.zeros(len(ops), dtype=np.bool_)
     mask[all_ops.op[decided[all_ops.key]]] = True
     return Decision(" and ".join(sorted(tests)), mask, violation)
@@ -141,7 +141,8 @@ class _Registers:
         if (lost := np.flatnonzero(follows[root] != root)).size:
             place = int(swaps[np.flatnonzero(np.isin(mine[swaps], lost))[0]])
             return self._violation(
-                f"op {self.ops.op[place]} belongs to a circle of compare-and-sets: each expects what another wrote",
+                f"op {self.ops.op[place]} is part of a cycle of compare-and-set operations, each of which expects a "
+                "value that another wrote",
                 place,
                 (),
             )
@@ -160,7 +161,7 @@ class _Registers:
         one, other = int(order[again[0]]), int(order[again[0] + 1])
         what = self.ops.name(int(self.before[one]))
         return self._violation(
-            f"ops {self.ops.op[one]} and {self.ops.op[other]} both replaced {what}, which was there once",
+            f"ops {self.ops.op[one]} and {self.ops.op[other]} both replaced {what}, which was written only once",
             other,
             (int(self.ops.op[one]),),
         )
@@ -185,8 +186,8 @@ class _Registers:
         other = int(self.ops.op[np.flatnonzero(self.ops.begin == limit)[0]])
         what = self.ops.name(int(self.cell[place]))
         return self._violation(
-            f"op {self.ops.op[place]} saw or wrote {what} and ended before op {other} began, "
-            "which must come before it",
+            f"op {self.ops.op[place]} saw or wrote {what} and must come after op {other}, but it completed before op "
+            f"{other} began",
             place,
             (other,),
         )
@@ -227,11 +228,11 @@ class _Registers:
 
         first_of_one, last_of_one, value = members(one)
         first_of_other, last_of_other, between = members(other)
-        since = "at first" if first_of_one is None else f"before op {ops.op[last_of_other]} began"
+        since = "initially" if first_of_one is None else f"before op {ops.op[last_of_other]} began"
         others = (first_of_one, first_of_other, last_of_other)
         return self._violation(
-            f"{value} was there {since}, and again in op {ops.op[last_of_one]}, "
-            f"after {between} had been there; each is written once",
+            f"the value was {value} {since}, then {between}, then {value} again in op {ops.op[last_of_one]}, "
+            "although each value was written only once",
             last_of_one,
             tuple(dict.fromkeys(int(ops.op[each]) for each in others if each is not None)),
         )

@@ -99,7 +99,7 @@ class KafkaQueue:
         guilty = [name for name in counts if not (subscribed and name in _REBALANCING)]
         listed = ", ".join(f"{count} {name}" for name, count in counts.items())
         sent = sum(len(act.sent) for act in acts if act.ok)
-        sound = f"{sent} acknowledged messages, each at one offset and polled in order"
+        sound = f"each of {sent:,} acknowledged messages has one offset and was polled in order"
         return Finding(
             self.name,
             Verdict.FAIL if guilty else Verdict.PASS,
@@ -170,7 +170,7 @@ def _offsets(
                 involved = [writer[key, value].op for value in values if (key, value) in writer]
                 yield (
                     "inconsistent-offsets",
-                    f"offset {offset} of {written(key)} holds {shown}",
+                    f"offset {offset} of {written(key)} contains {shown}",
                     tuple(involved),
                 )
         for value, offsets in places.items():
@@ -178,7 +178,7 @@ def _offsets(
                 involved = [writer[key, value].op] if (key, value) in writer else []
                 yield (
                     "duplicate",
-                    f"{written(value)} stands at offsets {offsets} of {written(key)}",
+                    f"{written(value)} appears at offsets {offsets} of {written(key)}",
                     tuple(involved),
                 )
 
@@ -189,17 +189,21 @@ def _reads(
     for (key, value), each in readers.items():
         act = writer.get((key, value))
         if act is None:
-            yield "garbage-read", f"{written(value)} of {written(key)} was polled and never sent", (each[0],)
+            yield (
+                "garbage-read",
+                f"{written(value)} was polled from {written(key)}, but never sent",
+                (each[0],),
+            )
         elif int(ops.outcome[act.op]) == int(Outcome.FAIL):
             yield (
                 "G1a",
-                f"{written(value)} of {written(key)} was polled, and its send failed",
+                f"{written(value)} was polled from {written(key)}, although sending it failed",
                 (act.op, each[0]),
             )
         elif act.op in each:
             yield (
                 "precommitted-read",
-                f"op {act.op} polled {written(value)} of {written(key)}, which it sent itself",
+                f"op {act.op} polled {written(value)} from {written(key)}, which it sent itself",
                 (act.op,),
             )
 
@@ -225,13 +229,13 @@ def _losses(
         if logs[key].last.get(value, place + 1) <= place:
             yield (
                 "lost-write",
-                f"{written(value)} of {written(key)} was sent and never polled, and later ones were",
+                f"{written(value)} was sent to {written(key)} and never polled, although later messages were",
                 (act.op, reader),
             )
         elif act.ok:
             yield (
                 "unseen",
-                f"{written(value)} of {written(key)} was acknowledged and nobody has polled it",
+                f"{written(value)} was acknowledged on {written(key)}, but never polled",
                 (act.op,),
             )
 
@@ -244,7 +248,7 @@ def _within(act: _Act, logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
                 name = "int-poll-skip" if step > 1 else "int-nonmonotonic-poll"
                 yield (
                     name,
-                    f"op {act.op} polled {written(before[1])} and then {written(after[1])} of {written(key)}",
+                    f"op {act.op} polled {written(before[1])} and then {written(after[1])} from {written(key)}",
                     (act.op,),
                 )
     sent: dict[Hashable, list[_Place]] = defaultdict(list)
@@ -254,8 +258,8 @@ def _within(act: _Act, logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
         for before, after in pairwise(values):
             if _step(logs[key], before, after) < 1:
                 message = (
-                    f"op {act.op} sent {written(before[1])} and then {written(after[1])} to {written(key)}, "
-                    "which stand the other way round"
+                    f"op {act.op} sent {written(before[1])} and then {written(after[1])} to {written(key)}, but the "
+                    "log has them in the opposite order"
                 )
                 yield "int-nonmonotonic-send", message, (act.op,)
 
@@ -279,14 +283,17 @@ def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violatio
                 if step != 1:
                     name = "poll-skip" if step > 1 else "nonmonotonic-poll"
                     polled, earlier = written(pairs[0][1]), written(last[1][1])
-                    message = f"a process polled {polled} of {written(key)} when it had polled {earlier}"
+                    message = f"a process polled {polled} from {written(key)} right after {earlier}"
                     yield name, message, (last[0], act.op)
             polls[act.process, key] = (act.op, pairs[-1])
         for key, offset, value in act.sent:
             last = sends.get((act.process, key))
             if last is not None and last[0] != act.op and _step(logs[key], last[1], (offset, value)) < 1:
                 sent, earlier = written(value), written(last[1][1])
-                message = f"a process sent {sent} to {written(key)} after {earlier}, which stands behind it"
+                message = (
+                    f"a process sent {sent} to {written(key)} after {earlier}, but the log has them in the opposite "
+                    "order"
+                )
                 yield "nonmonotonic-send", message, (last[0], act.op)
             sends[act.process, key] = (act.op, (offset, value))
 
@@ -314,7 +321,7 @@ def _act(ops: Ops, index: int) -> _Act:
             act.keys = frozenset(freeze(key) for key in value or ())
     except (TypeError, ValueError, KeyError, IndexError, AttributeError):
         shown = json.dumps(value)[:60]
-        raise HistoryError(f"op {index} is no {f} of a queue of Kafka: {shown}") from None
+        raise HistoryError(f"op {index} is not a valid Kafka {f}: {shown}") from None
     return act
 
 
@@ -337,5 +344,5 @@ def _micro(act: _Act, mop: list[Any]) -> None:
 def _offset_and_value(pair: list[Any]) -> tuple[int | None, Any]:
     offset, value = pair
     if offset is not None and type(offset) is not int:
-        raise ValueError("an offset is an integer")
+        raise ValueError("an offset must be an integer")
     return offset, value

@@ -31,7 +31,9 @@ def reads_from_the_future(
                 order.append(reader)
     circle = sorted(nodes - set(order))
     if circle:
-        message = f"{len(circle)} ops polled from each other in a circle, or from ops that did"
+        message = (
+            f"{len(circle)} operations polled each other's messages in a cycle, or depend on such a cycle"
+        )
         yield "G1c", message, tuple(circle[:8])
     soonest: dict[int, tuple[int, int]] = {}
     for node in reversed(order):
@@ -39,4 +41,8 @@ def reads_from_the_future(
         ends += [soonest[reader] for reader in polled_by[node] if reader in soonest]
         end, op = soonest[node] = min(ends, default=(int(NEVER), node))
         if end < int(ops.invoke_pos[node]):
-            yield "G1c-realtime", f"op {op} had ended before op {node} began, and depends on it", (node, op)
+            yield (
+                "G1c-realtime",
+                f"op {op} depends on op {node}, but completed before op {node} began",
+                (node, op),
+            )

@@ -21,6 +21,7 @@ from outlast.checkers.values import acked, attempted, each_key, list_of, nothing
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Ops, Outcome
 from outlast.history.values import freeze, written
+from outlast.history.wording import plural
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +58,7 @@ class Log:
                     evidence.append(Evidence(f"{name}: {message}", ops=involved))
         guilty = [name for name in anomalies if name != "stale" or self.linearizable]
         listed = ", ".join(f"{count} {name}" for name, count in anomalies.items())
-        sound = f"{len(reads)} logs hold all that was acknowledged"
+        sound = f"{plural(len(reads), 'log contains', 'logs contain')} every acknowledged entry"
         return Finding(
             self.name,
             Verdict.FAIL if guilty else Verdict.PASS,
@@ -160,11 +161,11 @@ def _within(read: _Read, by_value: dict[Hashable, _Append]) -> Iterator[_Violati
     """Yield what is wrong within one read."""
     more = next((value for value in read.values if isinstance(value, _Again) and value not in by_value), None)
     if more is not None:
-        yield "duplicated", f"op {read.op} shows {more} more often than it was appended", (read.op,)
+        yield "duplicated", f"op {read.op} saw {more} more often than it was appended", (read.op,)
     for before, after in pairwise(read.offsets or ()):
         if after != before + 1:
             kind = "gap" if after > before else "reordered"
-            yield kind, f"op {read.op} goes from offset {before} to {after}", (read.op,)
+            yield kind, f"op {read.op} jumps from offset {before} to {after}", (read.op,)
 
 
 def _differs(
@@ -178,7 +179,10 @@ def _differs(
         return None
     places = [order[value] for value in values if value in order]
     kind = "gap" if len(places) == len(values) and places == sorted(places) else "reordered"
-    return kind, f"a read shows {written(values[place])} where the longest one has {written(longest[place])}"
+    return (
+        kind,
+        f"a read returned {written(values[place])} where the longest read has {written(longest[place])}",
+    )
 
 
 def _moved(answers: list[_Read]) -> Iterator[_Violation]:
@@ -190,7 +194,7 @@ def _moved(answers: list[_Read]) -> Iterator[_Violation]:
             if known != offset:
                 yield (
                     "moved",
-                    f"{written(value)} stands at offset {offset}, and stood at {known}",
+                    f"{written(value)} moved from offset {known} to offset {offset}",
                     (by, read.op),
                 )
                 return
@@ -204,7 +208,8 @@ def _against_time(by_value: dict[Hashable, _Append], order: dict[Hashable, int])
         if entry.begin > earliest:
             yield (
                 "reordered",
-                f"op {entry.op} stands before op {by}, which was acknowledged before it was invoked",
+                f"op {entry.op} precedes op {by} in the log, although op {by} was acknowledged before op {entry.op} "
+                "began",
                 (entry.op, by),
             )
         elif entry.end < earliest:
@@ -220,7 +225,10 @@ def _overtaken(
         first = min(missed, key=lambda entry: entry.end)
         last = max((by_value[value] for value in order), key=lambda entry: entry.begin)
         if last.begin > first.end:
-            message = f"op {read} shows op {last.op}'s entry and misses op {first.op}'s, acknowledged before that began"
+            message = (
+                f"op {read} saw the entry of op {last.op} but not that of op {first.op}, which was acknowledged "
+                f"before op {last.op} began"
+            )
             yield "stale", message, (read, first.op, last.op)
 
 
@@ -244,9 +252,13 @@ def _missing(ops: Ops, by_value: dict[Hashable, _Append], answers: list[_Read]) 
     for value, op in missed.items():
         involved = (by_value[value].op, op) if value in by_value else (op,)
         if seen_last.get(value, -1) < int(ops.invoke_pos[op]):
-            yield "lost", f"{written(value)} was known and is in no later read", involved
+            yield "lost", f"{written(value)} was in the log, but no later read returned it", involved
         else:
-            yield "stale", f"{written(value)} was known, was missed by op {op}, and read again", involved
+            yield (
+                "stale",
+                f"{written(value)} was in the log, but op {op} missed it; a later read returned it again",
+                involved,
+            )
 
 
 def _entries(ops: Ops, read: int, by_value: dict[Hashable, _Append]) -> _Read:

@@ -17,6 +17,7 @@ from outlast.checkers.durability.writes import (
 )
 from outlast.history.history import FinalRead, History
 from outlast.history.op import I64, NEVER
+from outlast.history.wording import plural
 
 _OFFSETS: Final = "/offsets"
 
@@ -57,8 +58,8 @@ class LogOrder:
             for place_at in wrong[: EVIDENCE_MAX - len(moved)].tolist():
                 op = int(known[place_at])
                 message = (
-                    f"{int(ops.value[op])} was acknowledged at offset {int(told[place_at])} of partition {number} "
-                    f"and stands at {int(at[place_at])}"
+                    f"message {int(ops.value[op])} was acknowledged at offset {int(told[place_at])} of partition "
+                    f"{number}, but is now at offset {int(at[place_at])}"
                 )
                 moved.append(Evidence(message, (op,)))
             late = sent_too_late(ops.invoke_ns[known], ops.complete_ns[known])
@@ -67,20 +68,20 @@ class LogOrder:
                 op = int(known[place_at])
                 sent_s = seconds_in(history, int(ops.invoke_ns[op]))
                 message = (
-                    f"{int(ops.value[op])} stands at offset {int(at[place_at])} of partition {number}, before one "
-                    f"that had been acknowledged when it was sent, {sent_s:.3f} s in"
+                    f"message {int(ops.value[op])} is at offset {int(at[place_at])} of partition {number}, ahead of "
+                    f"a message that was already acknowledged when it was sent at {sent_s:.3f} s"
                 )
                 reordered.append(Evidence(message, (op,)))
         anomalies = {name: count for name, count in counts.items() if count}
         total = sum(len(values) for values, _ in partitions.values())
-        said = f"{total} messages in {len(partitions)} partition{'s' * (len(partitions) != 1)}"
+        said = f"{plural(total, 'message')} in {plural(len(partitions), 'partition')}"
         listed = ", ".join(f"{count} {name}" for name, count in anomalies.items())
         return Finding(
             self.name,
             Verdict.FAIL if anomalies else Verdict.PASS,
             f"{said}: {listed}"
             if anomalies
-            else f"{said}, each where it was acknowledged and in an order of time",
+            else f"{said}, all at their acknowledged offsets and in real-time order",
             anomalies=anomalies,
             evidence=(*moved, *reordered),
         )

@@ -67,7 +67,7 @@ class TotalQueue:
         return Finding(
             self.name,
             Verdict.FAIL if guilty else Verdict.PASS,
-            f"{into} in, {out} out: {listed or 'they balance'}",
+            f"{into:,} enqueued, {out:,} dequeued: {listed or 'no anomalies'}",
             value=anomalies["lost"],
             limit=0,
             anomalies=dict(anomalies),
@@ -138,22 +138,22 @@ class _Queue:
         for place, (name, value, _, op) in enumerate(missing):
             if name == "lost" and taken_later:
                 taken_later -= 1
-                why = "was there when it was seen empty, and a crashed op may have taken it later"
+                why = "was in the queue when a dequeue found it empty; a crashed operation may have removed it later"
                 missing[place] = ("missed", value, why, op)
         return found + missing
 
     def _too_many(self, value: Hashable, taken: list[tuple[int, int, int]]) -> list[_Violation]:
         tried = sorted(self.tried.get(value, ()))
         if not tried:
-            return [("unexpected", value, "came out and never went in", taken[0][2])]
+            return [("unexpected", value, "was dequeued, but never enqueued", taken[0][2])]
         found: list[_Violation] = []
         for count, (end, _, op) in enumerate(taken, 1):
             if bisect_left(tried, end) >= count:
                 continue
             if len(tried) < count:
-                found.append(("duplicated", value, "came out more often than it went in", op))
+                found.append(("duplicated", value, "was dequeued more often than it was enqueued", op))
             else:
-                found.append(("unexpected", value, "came out before its enqueue began", op))
+                found.append(("unexpected", value, "was dequeued before its enqueue began", op))
         return found
 
     def _missing(self) -> list[_Violation]:
@@ -180,9 +180,16 @@ class _Queue:
                 continue
             op = witness[later - 1][2]
             if end == NEVER:
-                found.append(("lost", value, "was acknowledged and never came out", op))
+                found.append(("lost", value, "was acknowledged, but never dequeued", op))
             else:
-                found.append(("missed", value, "was there when it was seen empty, and came out later", op))
+                found.append(
+                    (
+                        "missed",
+                        value,
+                        "was in the queue when a dequeue found it empty, and was dequeued later",
+                        op,
+                    )
+                )
         return found
 
     def _stays(self) -> list[tuple[int, int, Hashable]]:

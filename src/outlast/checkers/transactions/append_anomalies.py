@@ -60,8 +60,8 @@ def _orders(history: AppendHistory, anomalies: Anomalies) -> None:
                 "incompatible-order",
                 txns,
                 (history.txn_of_mop[longest], history.txn_of_mop[read]),
-                f"{txns.key_name(each)} was read as {show_list(txns, longest)} and as "
-                f"{show_list(txns, read)}, which no one order of appends explains",
+                f"{txns.key_name(each)} was read as {show_list(txns, longest)} and as {show_list(txns, read)}, which "
+                "no single order of appends explains",
                 key=txns.key_name(each),
             )
 
@@ -76,8 +76,7 @@ def _orders(history: AppendHistory, anomalies: Anomalies) -> None:
                 "duplicate-elements",
                 txns,
                 (history.txn_of_mop[read],),
-                f"a read of {txns.key_name(int(txns.key[read]))} shows an element twice: "
-                f"{show_list(txns, read)}",
+                f"a read of {txns.key_name(int(txns.key[read]))} contains an element twice: {show_list(txns, read)}",
             )
             for read in twice
         ),
@@ -121,8 +120,8 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
                 "G1a",
                 txns,
                 (txn_of_mop[read], txn_of_mop[writers[bad]]),
-                f"a read of {txns.key_name(int(key[place]))} shows {txns.value_name(int(elements[bad]))}, "
-                f"whose transaction failed: {show(txns, int(txn_of_mop[writers[bad]]))}",
+                f"a read of {txns.key_name(int(key[place]))} contains {txns.value_name(int(elements[bad]))}, whose "
+                f"transaction failed: {show(txns, int(txn_of_mop[writers[bad]]))}",
             )
 
     anomalies.add("G1a", int(g1a.sum()), g1a_cases())
@@ -134,7 +133,7 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
                 "garbage-read",
                 txns,
                 (txn_of_mop[read],),
-                f"a read of {txns.key_name(each)} shows {txns.value_name(element)}, which nobody appended",
+                f"a read of {txns.key_name(each)} contains {txns.value_name(element)}, which was never appended",
             )
             for (each, element), read in garbage.items()
         ),
@@ -165,7 +164,7 @@ def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
                 txns,
                 (txn_of_mop[reads[place]], txn_of_mop[writer[place]]),
                 f"a read of {txns.key_name(int(key[place]))} ends with "
-                f"{txns.value_name(int(txns.value[writer[place]]))}, in the midst of "
+                f"{txns.value_name(int(txns.value[writer[place]]))}, an intermediate state of "
                 f"{show(txns, int(txn_of_mop[writer[place]]))}",
             )
             for place in between.tolist()
@@ -203,8 +202,8 @@ def _reordered_appends(history: AppendHistory, anomalies: Anomalies) -> None:
                 "reordered-appends",
                 txns,
                 (txn_of_mop[first],),
-                f"{txns.key_name(int(txns.key[then]))} shows {txns.value_name(int(txns.value[then]))}, and "
-                f"not before it {txns.value_name(int(txns.value[first]))}, which its transaction appended first",
+                f"{txns.key_name(int(txns.key[then]))} contains {txns.value_name(int(txns.value[then]))} without a "
+                f"preceding {txns.value_name(int(txns.value[first]))}, which the same transaction appended first",
             )
             for first, then in pairs
         ),
@@ -282,8 +281,8 @@ def _lost_update(history: AppendHistory, anomalies: Anomalies) -> None:
                 "lost-update",
                 txns,
                 [txn_of_mop[read] for read in group],
-                f"{len(group)} transactions read {txns.key_name(key)} as {show_list(txns, group[0])} "
-                "and then appended to it: all but one overwrote what they had not seen",
+                f"{len(group)} transactions read {txns.key_name(key)} as {show_list(txns, group[0])} and then "
+                "appended to it, so all but one missed another's update",
                 key=txns.key_name(key),
             )
             for key, group in lost
@@ -315,7 +314,7 @@ def _cursor(history: AppendHistory, anomalies: Anomalies, reads: I64, appends: I
                 txns,
                 (txn_of_mop[reads[at]],),
                 f"a transaction read {txns.key_name(int(key[at]))} as {show_list(txns, int(reads[at]))} and appended "
-                f"{txns.value_name(int(txns.value[appends[at]]))}, and another's append came between",
+                f"{txns.value_name(int(txns.value[appends[at]]))}, but another transaction appended in between",
             )
             for at in between.tolist()
         ),
@@ -348,8 +347,8 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
                 "internal",
                 txns,
                 (txn,),
-                f"a read of {txns.key_name(int(txns.key[mop]))} gave {show_list(txns, mop)}, where the "
-                f"transaction's own reads and appends make it {expected}",
+                f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, but the "
+                f"transaction's own reads and appends imply {expected}",
             )
             for txn, mop, expected in internal
         ),
@@ -362,8 +361,8 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
                 "future-read",
                 txns,
                 (txn,),
-                f"a read of {txns.key_name(int(txns.key[mop]))} gave {show_list(txns, mop)}, with an element "
-                "that the transaction appends later",
+                f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, including an "
+                "element that the transaction only appends later",
             )
             for txn, mop in future
         ),

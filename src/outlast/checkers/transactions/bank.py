@@ -58,7 +58,11 @@ class Bank:
                 for name, wrong, why in (
                     ("missing-balance", bool(missing), f"shows no balance for {', '.join(missing)}"),
                     ("wrong-total", not missing and amount != total, f"adds up to {amount}, not {total}"),
-                    ("negative-balance", bool(below) and not self.negative_allowed, f"shows {below}"),
+                    (
+                        "negative-balance",
+                        bool(below) and not self.negative_allowed,
+                        f"shows negative balances: {below}",
+                    ),
                 ):
                     if wrong:
                         anomalies[name] += 1
@@ -69,7 +73,7 @@ class Bank:
                         )
         if not anomalies:
             said = (
-                f"{len(reads)} reads, all adding up to {total}"
+                f"all {len(reads):,} reads add up to {total}"
                 if len(reads)
                 else "the accounts were never read"
             )
@@ -96,5 +100,5 @@ def _balances(ops: Ops, read: int) -> dict[str, Decimal | None]:
         balance is None or type(balance) in (int, Decimal) for balance in balances.values()
     ):
         shown = str(value_of(ops, read))[:60]
-        raise HistoryError(f"op {read} read {shown!r} where balances by account are due")
+        raise HistoryError(f"op {read}: expected a map of accounts to balances, got {shown!r}")
     return {account: None if each is None else Decimal(each) for account, each in balances.items()}

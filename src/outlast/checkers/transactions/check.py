@@ -47,6 +47,7 @@ from outlast.gc_pause import pause_gc
 from outlast.history.history import JSON, History
 from outlast.history.op import Ops, Outcome
 from outlast.history.txn import Txns, transactions
+from outlast.history.wording import plural
 
 _ORDER = {
     name: place
@@ -191,8 +192,8 @@ def _order_registers(finding: Finding, known: RegisterHistory, level: str, deadl
         if judged.verdict is not Verdict.FAIL:
             break
     if too_many and judged.verdict is Verdict.PASS:
-        said = f"nobody can tell which writes {len(known.nil_reads)} reads of nil saw"
-        said += f"; nothing against {level} so far"
+        said = f"cannot determine which writes were seen by {plural(len(known.nil_reads), 'read')} of nil"
+        said += f"; no violation of {level} found so far"
         return replace(judged, verdict=Verdict.UNKNOWN, summary=said)
     return judged
 
@@ -208,7 +209,7 @@ def _placed(finding: Finding, ops: Ops) -> Finding:
 
 def _twice(name: str, txns: Txns, mop: int, txn: int) -> Finding:
     key, value = txns.key_name(int(txns.key[mop])), txns.value_name(int(txns.value[mop]))
-    message = f"{value} was written to {key} more than once, so that nobody can tell which write a read saw"
+    message = f"{value} was written to {key} more than once, so reads cannot be matched to writes"
     return Finding(name, Verdict.UNKNOWN, message, evidence=(Evidence(message, ops=(int(txns.op[txn]),)),))
 
 
@@ -242,22 +243,22 @@ def _weigh(name: str, consistency: str, txns: Txns, found: _Found) -> Finding:
     if guilty:
         verdict, said = Verdict.FAIL, f"not {consistency}: {_listed(counts, guilty)}"
     elif found.unfinished is not None:
-        verdict, said = Verdict.UNKNOWN, f"{found.unfinished}; nothing against {consistency} so far"
+        verdict, said = Verdict.UNKNOWN, f"{found.unfinished}; no violation of {consistency} found so far"
     elif not len(txns):
-        verdict, said = Verdict.PASS, "no client operations: nothing to judge"
+        verdict, said = Verdict.PASS, "no client operations to check"
     else:
         verdict, said = (
             Verdict.PASS,
-            f"{consistency}: {acked} acknowledged transactions show nothing against it",
+            f"{consistency}: no violation in {plural(acked, 'acknowledged transaction')}",
         )
     allowed = [anomaly for anomaly in counts if anomaly not in guilty]
     if allowed:
-        said += f"; it allows {_listed(counts, allowed)}"
+        said += f"; allowed at this level: {_listed(counts, allowed)}"
     if counts:
         holds, out = strongest(counts, consistency), ruled_out(counts)
-        said += f"; at best {' and '.join(holds) or 'nothing'}"
+        said += f"; strongest possible level: {' and '.join(holds) or 'none'}"
         levels: dict[str, JSON] = {"strongest": list(holds), "ruled_out": list(out)}
-        evidence = (*evidence, Evidence(f"ruled out: {', '.join(out) or 'no level'}", details=levels))
+        evidence = (*evidence, Evidence(f"levels ruled out: {', '.join(out) or 'none'}", details=levels))
     omitted = sum(counts.values()) - len(found.evidence)
     return Finding(
         name, verdict, said, anomalies=counts, evidence=evidence, consistency=consistency, omitted=omitted
@@ -298,7 +299,7 @@ def explain_cycle(txns: Txns, cycle: CycleWitness, explain: Explainer) -> Eviden
         sentence = text.replace("{a}", names[a]).replace("{b}", names[b])  # values have braces too
         sentences.append(sentence)
         steps.append({"from": names[a], "to": names[b], "type": label, "why": sentence, **details})
-    message = f"{cycle.name}: {'; '.join(sentences)}: each comes before the other"
+    message = f"{cycle.name}: {'; '.join(sentences)}; these dependencies form a cycle"
     return Evidence(
         message,
         ops=tuple(int(txns.op[txn]) for txn in members),

@@ -31,6 +31,7 @@ from outlast.checkers.transactions.graph import (
     cyclic_part,
 )
 from outlast.history.op import I64, Mask
+from outlast.history.wording import plural
 
 _SEARCH_NODES = 400_000
 """Nodes that the breadth-first searches for one kind in one component may visit together."""
@@ -89,7 +90,7 @@ def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
             groups = np.split(starts[order], np.flatnonzero(np.diff(owner[order])) + 1)
             for group in groups:
                 if time.monotonic_ns() > deadline:
-                    cycles.unfinished = f"the deadline passed while looking for {name}"
+                    cycles.unfinished = f"the check timed out while searching for {name}"
                     return _at_least(cycles, inner, component, implied)
                 home = int(component[inner.src[group[0]]])
                 known = implied.setdefault(home, set())
@@ -115,7 +116,8 @@ def _at_least(cycles: Cycles, inner: Graph, component: I64, implied: dict[int, s
         name = ("G2-item" if kinds & RW else "G1c" if kinds & WR else "G0") + variant
         cycles.counts[name] = cycles.counts.get(name, 0) + len(nameless)
         cycles.unfinished = (
-            cycles.unfinished or f"{len(nameless)} cyclic components were not searched to the end"
+            cycles.unfinished
+            or f"{plural(len(nameless), 'cyclic component was', 'cyclic components were')} not searched completely"
         )
     return cycles
 

@@ -19,6 +19,7 @@ from outlast.checkers.values import nothing_to_judge, place_of
 from outlast.history.history import JSON, History
 from outlast.history.op import NONE, Ops, Outcome
 from outlast.history.txn import Txns, transactions
+from outlast.history.wording import plural
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +44,9 @@ class LongFork:
         if (counts > 1).any():
             key = txns.key_name(int(keys[counts > 1][0]))
             return Finding(
-                self.name, Verdict.UNKNOWN, f"{key} is written more than once; a fork cannot be told"
+                self.name,
+                Verdict.UNKNOWN,
+                f"cannot detect long forks, because {key} is written more than once",
             )
         if (strange := self._unwritten(txns)) is not None:
             return strange
@@ -53,13 +56,15 @@ class LongFork:
         reads = sum(len(group) for group in groups.values())
         if not forks:
             return Finding(
-                self.name, Verdict.PASS, f"{reads} reads of {len(groups)} groups of keys form chains"
+                self.name,
+                Verdict.PASS,
+                f"no long fork in {plural(reads, 'read')} of {plural(len(groups), 'key group')}",
             )
         evidence = tuple(_explain(history.ops, txns, *pair) for pair in forks[:8])
         return Finding(
             self.name,
             Verdict.FAIL,
-            f"{len(forks)} long forks in {reads} reads: {evidence[0].message}",
+            f"{plural(len(forks), 'long fork')} in {plural(reads, 'read')}: {evidence[0].message}",
             value=len(forks),
             limit=0,
             anomalies={"long-fork": len(forks)},
@@ -80,13 +85,13 @@ class LongFork:
             name, shown = txns.key_name(key), txns.value_name(value)
             if key in written and value not in written[key]:
                 op = int(txns.op[np.searchsorted(txns.mop_start, mop, side="right") - 1])
-                message = f"op {op} read {name} as {shown}, which nobody wrote"
+                message = f"op {op} read {name} as {shown}, which was never written"
                 evidence = (Evidence(message, (op,)),)
                 anomalies = {"garbage-read": 1}
                 return Finding(self.name, Verdict.FAIL, message, anomalies=anomalies, evidence=evidence)
             if (other := read_as.setdefault(key, value)) != value and key not in written:
                 both = f"{name} is read as {txns.value_name(other)} and as {shown}"
-                return Finding(self.name, Verdict.UNKNOWN, f"{both}; a fork cannot be told")
+                return Finding(self.name, Verdict.UNKNOWN, f"cannot detect long forks, because {both}")
         return None
 
 
@@ -144,8 +149,8 @@ def _explain(ops: Ops, txns: Txns, a: _Read, b: _Read) -> Evidence:
         str(op): place for op in (first, second, *known) if (place := place_of(ops, op))
     }
     return Evidence(
-        f"op {first}{_at(ops, first)} saw {named[0]} but not that{named[1].removeprefix('the write')}, "
-        f"op {second}{_at(ops, second)} the other way round",
+        f"op {first}{_at(ops, first)} saw {named[0]} but not that{named[1].removeprefix('the write')}, while op "
+        f"{second}{_at(ops, second)} saw the opposite",
         ops=(first, second, *known),
         details={"served_by": places} if places else {},
     )

@@ -32,11 +32,11 @@ SEARCH_S: Final = 1.0
 """How long that may take, before an order is guessed there too."""
 
 _SAID: Final = {
-    "no-cursor-order": "with nothing written between a read and its own write of a key",
-    "no-snapshot-order": "on snapshots",
-    "no-serial-order": "one after another",
+    "no-cursor-order": "without another write between their read and write of a key",
+    "no-snapshot-order": "under snapshot isolation",
+    "no-serial-order": "serially",
 }
-_KEEPING: Final = {"": "", "-process": ", each client's in its order", "-realtime": ", in real time"}
+_KEEPING: Final = {"": "", "-process": ", in session order", "-realtime": ", in real-time order"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,8 +93,8 @@ def _guess(
     if answer is False:
         (component,) = _built(history, dict.fromkeys(guessed.members, 0)).values()
         return _failed(finding, history, component, anomaly, consistency, deadline)
-    said = f"the deadline passed while ordering the versions of {len(among)} transactions"
-    said += f"; nothing against {consistency} so far"
+    said = f"the check timed out while ordering the versions of {len(among):,} transactions"
+    said += f"; no violation of {consistency} found so far"
     return replace(finding, verdict=Verdict.UNKNOWN, summary=said)
 
 
@@ -133,7 +133,7 @@ def _explain(
     txns = history.txns
     if conflict is None:
         return case(
-            anomaly, txns, component.txns[:8], f"no order of versions lets the transactions run {what}"
+            anomaly, txns, component.txns[:8], f"no version order allows the transactions to run {what}"
         )
     reader, other = component.txns[conflict.read.reader], component.txns[conflict.other]
     members = [reader, other]
@@ -141,15 +141,15 @@ def _explain(
     if conflict.read.writer != INITIAL:
         writer = component.txns[conflict.read.writer]
         members.insert(1, writer)
-        source = f"what op {int(txns.op[writer])} wrote"
+        source = f"the write of op {int(txns.op[writer])}"
     key = txns.key_name(conflict.read.key)
     why = (
-        f"op {int(txns.op[reader])} saw {source} on {key}, and op {int(txns.op[other])}, which wrote it too, "
-        "fits neither before that nor after the read"
+        f"op {int(txns.op[reader])} saw {source} on {key}, but op {int(txns.op[other])}, which also wrote that key, "
+        "can be placed neither before that version nor after the read"
     )
     if conflict.read.writer == conflict.read.reader:
         why = f"op {int(txns.op[reader])} and op {int(txns.op[other])} both wrote {key}, and neither can be first"
-    message = f"no order of versions lets the transactions run {what}: {why}"
+    message = f"no version order allows the transactions to run {what}: {why}"
     return case(anomaly, txns, dict.fromkeys(members), message)
 
 

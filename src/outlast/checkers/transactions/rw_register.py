@@ -149,7 +149,7 @@ class RegisterHistory:
         ]
         for anomaly, cases, why in (
             ("G1a", g1a, "whose transaction failed"),
-            ("G1b", g1b, "which its own transaction then overwrote"),
+            ("G1b", g1b, "which its writer later overwrote in the same transaction"),
         ):
             anomalies.add(
                 anomaly,
@@ -159,7 +159,7 @@ class RegisterHistory:
                         anomaly,
                         txns,
                         (txn, by),
-                        f"a read of {name(v[0])} gave {value(v[1])}, {why}: {show(txns, by)}",
+                        f"a read of {name(v[0])} returned {value(v[1])}, {why}: {show(txns, by)}",
                     )
                     for txn, v, by in cases
                 ),
@@ -172,8 +172,8 @@ class RegisterHistory:
                     "internal",
                     txns,
                     (txn,),
-                    f"a read of {name(int(txns.key[mop]))} gave {value(int(txns.value[mop]))}, where the "
-                    f"transaction itself had {value(due)}",
+                    f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, but the "
+                    f"transaction itself had read or written {value(due)}",
                 )
                 for txn, mop, due in self.internal
             ),
@@ -188,8 +188,8 @@ class RegisterHistory:
                     "lost-update",
                     txns,
                     [txn for txn, _ in group],
-                    f"{len(group)} transactions read {name(v[0])} = {value(v[1])} and then wrote it: "
-                    "all but one overwrote what they had not seen",
+                    f"{len(group)} transactions read {name(v[0])} = {value(v[1])} and then wrote it, so all but one "
+                    "overwrote an update that they had not seen",
                 )
                 for v, group in lost
             ),
@@ -217,7 +217,7 @@ class RegisterHistory:
                     "garbage-read",
                     txns,
                     (txn,),
-                    f"a read of {name(v[0])} gave {value(v[1])}, which nobody wrote",
+                    f"a read of {name(v[0])} returned {value(v[1])}, which was never written",
                 )
                 for v, txn in garbage.items()
             ),
@@ -230,8 +230,8 @@ class RegisterHistory:
                     "G-cursor",
                     txns,
                     (txn,),
-                    f"a transaction read {name(int(txns.key[mop]))} anew, as {value(int(txns.value[mop]))}, before it "
-                    "wrote it: another's write came between",
+                    f"a transaction read {name(int(txns.key[mop]))} again before writing it and got "
+                    f"{value(int(txns.value[mop]))}, so another transaction wrote it in between",
                 )
                 for txn, mop in self.moved
             ),
@@ -245,8 +245,8 @@ class RegisterHistory:
                     "future-read",
                     txns,
                     (txn,),
-                    f"a read of {name(int(txns.key[mop]))} gave {value(int(txns.value[mop]))}, which the "
-                    "transaction itself writes later",
+                    f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, which the "
+                    "transaction itself only writes later",
                 )
                 for txn, mop in future
             ),
@@ -327,8 +327,8 @@ class RegisterHistory:
                     "cyclic-versions",
                     self.txns,
                     [self.writer[v] for v in versions if v in self.writer],
-                    f"the values {', '.join(self.txns.value_name(v[1]) for v in versions)} of "
-                    f"{self.txns.key_name(versions[0][0])} each come before the others",
+                    f"the versions {', '.join(self.txns.value_name(v[1]) for v in versions)} of "
+                    f"{self.txns.key_name(versions[0][0])} form a cycle",
                 )
                 for versions in members.values()
             ),

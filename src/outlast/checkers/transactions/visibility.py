@@ -162,7 +162,10 @@ def check_visibility(
     txns, nobody = order.txns, len(order.txns)
     sessions = _Sessions(order)
     if level in ("causal", "pram") and len(sessions.session) * sessions.count > _CLOCKS_MAX:
-        said = f"{len(txns)} transactions of {sessions.count} processes are too many to say who saw whom"
+        said = (
+            f"the history is too large for the visibility check: {len(txns):,} transactions from {sessions.count:,} "
+            "processes"
+        )
         return replace(finding, verdict=Verdict.UNKNOWN, summary=said)
     if level == "pram":
         return _pram(finding, order, sessions, lists, deadline)
@@ -279,7 +282,7 @@ def _circles(
                 cases[circle] = _explain(txns, reads, int(each.read[at]), int(each.first[at]), anomaly)
     for circle in set(cyclic.tolist()) - cases.keys():
         members = np.flatnonzero(labels[:nobody] == circle)[:8].tolist()
-        cases[circle] = case(anomaly, txns, members, "these transactions each come before the others")
+        cases[circle] = case(anomaly, txns, members, "these transactions depend on each other in a cycle")
     return list(cases.values())
 
 
@@ -293,15 +296,15 @@ def _explain(txns: Txns, reads: _Reads, read: int, other: int, anomaly: str) -> 
             anomaly,
             txns,
             members,
-            f"{said} read {key} as nobody had written it, though it had seen op {int(txns.op[other])}, which did",
+            f"{said} read {key} as unset, although it had seen op {int(txns.op[other])}, which wrote that key",
             key=key,
         )
     return case(
         anomaly,
         txns,
         [*members, writer],
-        f"{said} read {key} from op {int(txns.op[writer])}, though it had seen op {int(txns.op[other])}, which wrote "
-        "it too and does not come before that",
+        f"{said} read {key} from op {int(txns.op[writer])}, although it had seen op {int(txns.op[other])}, whose "
+        "write of that key is not older",
         key=key,
     )
 
@@ -325,14 +328,14 @@ def _pram(
         if now_ns() > deadline:
             if found:
                 break
-            said = f"the deadline passed before process {process} was looked at; nothing against pram so far"
+            said = f"the check timed out before process {process}; no violation of pram found so far"
             return replace(finding, verdict=Verdict.UNKNOWN, summary=said)
         reads = everything.of(np.flatnonzero(processes == process))
         chain = (np.zeros(0, dtype=np.int64), np.zeros(0, dtype=np.int64))
         if lists is not None:
             reads, chain, contradiction = _lists_of(order, sessions, lists, process)
             if contradiction:
-                said = "these reads of one process are no beginnings of one list"
+                said = "these reads by one process are not prefixes of a single list"
                 found.append(case("no-pram-order", order.txns, contradiction, said))
                 continue
         found += _view(order.txns, sessions, reads, chain)

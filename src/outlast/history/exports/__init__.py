@@ -28,5 +28,5 @@ def write_history(history: History, format: str, stream: TextIO) -> tuple[str, .
     written. O(n log n).
     """
     if format not in _WRITERS:
-        raise HistoryError(f"there is no format {format} to write", hint=f"formats: {', '.join(EXPORTS)}")
+        raise HistoryError(f"unknown export format {format}", hint=f"choose one of: {', '.join(EXPORTS)}")
     return _WRITERS[format](history, stream)

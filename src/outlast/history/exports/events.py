@@ -12,6 +12,7 @@ from outlast.history.exports.rows import QUESTIONS, READS, events_of, function_a
 from outlast.history.history import FaultRecord, History
 from outlast.history.op import NONE, Ops, Outcome
 from outlast.history.values import SET_KEY
+from outlast.history.wording import plural
 
 _TYPES: Final = {Outcome.OK: "ok", Outcome.FAIL: "fail", Outcome.INFO: "info", Outcome.LOCAL: "info"}
 _LOCAL: Final = "committed on the serving node alone"
@@ -42,7 +43,13 @@ def write_json(history: History, stream: TextIO) -> tuple[str, ...]:
 
 def _notes(ops: Ops) -> tuple[str, ...]:
     count = int(ops.outcome_is(Outcome.LOCAL).sum())
-    return (f"{count} operations were {_LOCAL}: written as info",) if count else ()
+    return (
+        (
+            f"{plural(count, 'operation was', 'operations were')} committed on only one node, and exported as info",
+        )
+        if count
+        else ()
+    )
 
 
 def _events(history: History) -> Iterator[_Event]:

@@ -9,8 +9,11 @@ from outlast.errors import HistoryError
 from outlast.history.exports.rows import READS, WRITES, function_at, value_at
 from outlast.history.history import History
 from outlast.history.op import NONE, Ops, Outcome
+from outlast.history.wording import plural
 
-_NO_TIME: Final = "plume's text has no times: what only real time shows is not in it"
+_NO_TIME: Final = (
+    "the plume format has no timestamps, so real-time anomalies cannot be detected in the export"
+)
 _ABORTED: Final = -1
 
 _Mop = tuple[bool, Any, Any]
@@ -46,7 +49,9 @@ def write_plume(history: History, stream: TextIO) -> tuple[str, ...]:
             if is_write or number != _ABORTED:
                 f, place = "w" if is_write else "r", f"{int(ops.process[index])},{number}"
                 stream.write(f"{f}({keys[repr(key)]},{values[repr(value)]},{place})\n")
-    note = f"{left_out} transactions of unknown outcome that nobody read are left out"
+    note = (
+        f"omitted {plural(left_out, 'transaction')} whose outcome is unknown and whose writes were never read"
+    )
     return (_NO_TIME, note) if left_out else (_NO_TIME,)
 
 
@@ -63,8 +68,8 @@ def _mops(ops: Ops, index: int) -> Iterator[_Mop]:
         result = mop[2] if len(mop) == 3 else None
         if name not in READS | WRITES or isinstance(result, list):
             raise HistoryError(
-                f"op {index} is no transaction of registers: {str(mop)[:60]}",
-                hint="plume's text knows reads and writes of single values alone",
+                f"op {index} is not a register transaction: {str(mop)[:60]}",
+                hint="choose another format; plume supports only reads and writes of single values",
             )
         if name in WRITES or acked:
             yield name in WRITES, mop[1] if own is None else (own, mop[1]), result

@@ -30,8 +30,9 @@ def write_porcupine(history: History, stream: TextIO) -> tuple[str, ...]:
     else:
         strange = ", ".join(sorted(called - _KV - _REGISTER) or sorted(called))
         raise HistoryError(
-            f"porcupine's logs have no {strange}",
-            hint="they know get, put and append of keys, or read, write and cas of one register",
+            f"the porcupine format does not support {strange}",
+            hint="choose another format; porcupine supports only get, put and append on keys, or read, write and cas "
+            "on one register",
         )
     stream.writelines(lines)
     return ()
@@ -59,7 +60,7 @@ def _kv_lines(ops: Ops) -> Iterator[str]:
             continue  # it was not told what it saw
         key = int(ops.key[index])
         if key == NONE:
-            raise HistoryError(f"op {index} names no key, which porcupine's key-value log needs")
+            raise HistoryError(f"op {index} has no key, which porcupine's key-value log requires")
         name = ops.key_name(key)
         shown = "nil" if f == "get" and not is_end else f'"{_text(index, value)}"'
         kind = "ok" if is_end else "invoke"
@@ -69,14 +70,16 @@ def _kv_lines(ops: Ops) -> Iterator[str]:
 def _text(index: int, value: Any) -> str:
     if value is None or isinstance(value, list | dict) or "\n" in str(value) or '"' in str(value):
         raise HistoryError(
-            f"op {index} has {str(value)[:40]!r}, and porcupine's key-value log holds plain texts"
+            f"op {index} has the value {str(value)[:40]!r}, but porcupine's key-value log supports only plain strings"
         )
     return str(value)
 
 
 def _register_lines(ops: Ops) -> Iterator[str]:
     if len(set(ops.key.tolist())) > 1:
-        raise HistoryError("porcupine's log of etcd is one register's", hint="export one key's history")
+        raise HistoryError(
+            "porcupine's etcd log supports only one register", hint="export the history of a single key"
+        )
     for index, is_end, process in _written_events(ops):
         f, value = function_at(ops, index), value_at(ops, index)
         if f == "read" and value is None:
@@ -86,7 +89,7 @@ def _register_lines(ops: Ops) -> Iterator[str]:
             missed = isinstance(value, list) and len(value) == 1
             pair = value * 2 if missed else value
             if not isinstance(pair, list) or len(pair) != 2:
-                raise HistoryError(f"op {index} is no cas of [expected new]")
+                raise HistoryError(f"op {index} is not a cas of the form [expected new]")
             shown = f"[{_integer(index, pair[0])} {_integer(index, pair[1])}]"
             kind = "fail" if missed and is_end else kind
         elif f == "read":
@@ -99,6 +102,7 @@ def _register_lines(ops: Ops) -> Iterator[str]:
 def _integer(index: int, value: Any) -> str:
     if type(value) is not int or value < 0:
         raise HistoryError(
-            f"op {index} has {str(value)[:40]}, and porcupine's log of etcd holds no negative integers and no texts"
+            f"op {index} has the value {str(value)[:40]}, but porcupine's etcd log supports only non-negative "
+            "integers"
         )
     return str(value)

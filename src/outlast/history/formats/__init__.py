@@ -94,7 +94,10 @@ def read_history_text(
     """Return the history in a text, and its format. Raises as read_history does, and for formats that are no text."""
     format = guess_text_format(text) if format is None else format
     if (read := _definition(format).read_text) is None:
-        raise HistoryError(f"{format} is read from a file, not from a text", hint="give its path")
+        raise HistoryError(
+            f"the {format} format must be read from a file, not from a string",
+            hint="pass the path of the file",
+        )
     with pause_gc(), limited(deadline, None), unreadable(None):
         return History(ops=read(io.StringIO(text), None)), format
 
@@ -103,15 +106,13 @@ def _refuse_blank(path: Path) -> None:
     """Raise HistoryError for a file with nothing in it: whoever was to write it did not."""
     with open_text(path) as stream:
         if not stream.read(1 << 16).strip():
-            hint = "check the program that was to write it"
-            raise HistoryError("is empty: nothing was written to it", file=str(path), hint=hint)
+            hint = "check that the program that writes this file ran successfully"
+            raise HistoryError("the history is empty", file=str(path), hint=hint)
 
 
 def _definition(format: str) -> FormatDefinition:
     if format not in FORMAT_DEFINITIONS:
-        raise HistoryError(
-            f"there is no format {format}", hint=f"the formats are {', '.join(format_names())}"
-        )
+        raise HistoryError(f"unknown format {format}", hint=f"choose one of: {', '.join(format_names())}")
     return FORMAT_DEFINITIONS[format]
 
 

@@ -22,7 +22,7 @@ class Bytes:
         """Return the next bytes. Raises HistoryError when there are fewer."""
         taken = self.stream.read(size)
         if len(taken) < size:
-            raise self.error(f"cut short within {what}")
+            raise self.error(f"unexpected end of file in {what}")
         self.at += size
         return taken
 

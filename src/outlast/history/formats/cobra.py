@@ -37,7 +37,7 @@ def read_cobra(path: Path) -> Ops:
     with unreadable(str(path)):
         logs = sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path]
         if not logs:
-            raise HistoryError(f"holds no {SUFFIX} file", file=str(path))
+            raise HistoryError(f"the directory contains no {SUFFIX} file", file=str(path))
         return session_ops(txn for log in logs for txn in _log(log))
 
 
@@ -53,7 +53,9 @@ def _log(path: Path) -> Iterator[SessionTxn]:
             elif kind == b"C" and current is not None:
                 (ended,) = source.numbers(_ID, "a commit")
                 if ended != number:
-                    raise source.error(f"transaction {number} is open and {ended} commits")
+                    raise source.error(
+                        f"found a commit of transaction {ended} while transaction {number} is open"
+                    )
                 current.outcome = Outcome.OK
                 yield current
                 current = None
@@ -64,7 +66,7 @@ def _log(path: Path) -> Iterator[SessionTxn]:
                 _, write, key, _ = source.numbers(_READ, "a read")
                 current.mops.append(["r", key, None if write in _NOTHING_YET else write])
             else:
-                place = "outside of a transaction" if current is None else f"in transaction {number}"
-                raise source.error(f"{kind!r} {place} is no record")
+                place = "outside a transaction" if current is None else f"in transaction {number}"
+                raise source.error(f"unexpected record {kind!r} {place}")
         if current is not None:
             yield current

@@ -57,7 +57,7 @@ def _from_bincode(stream: BinaryIO, file: str) -> Iterator[tuple[int, list[_Even
     source = Bytes(stream, file)
     for _ in range(_PARAMS):
         source.numbers(_COUNT, "the parameters")
-    for what in ("the description", "the time of the start", "the time of the end"):
+    for what in ("the description", "the start time", "the end time"):
         source.take(_length(source, what), what)
     (sessions,) = source.numbers(_COUNT, "the number of sessions")
     for session in range(sessions):
@@ -71,13 +71,13 @@ def _from_bincode(stream: BinaryIO, file: str) -> Iterator[tuple[int, list[_Even
                 raise source.error(f"{what} has a flag that is neither 0 nor 1")
             yield session, events, success
     if source.take_one():
-        raise source.error("bytes after the last session")
+        raise source.error("unexpected data after the last session")
 
 
 def _length(source: Bytes, what: str) -> int:
     (count,) = source.numbers(_COUNT, what)
     if count > _LENGTH_MAX:
-        raise source.error(f"{what} has a length of {count}")
+        raise source.error(f"{what} has an invalid length of {count}")
     return int(count)
 
 
@@ -92,6 +92,6 @@ def _from_json(stream: BinaryIO, file: str) -> Iterator[tuple[int, list[_Event],
                 ]
                 yield session, events, txn["success"]
     except json.JSONDecodeError as error:
-        raise HistoryError(f"no JSON: {error.msg}", file=file, line=error.lineno) from None
+        raise HistoryError(f"invalid JSON: {error.msg}", file=file, line=error.lineno) from None
     except (KeyError, TypeError) as error:
-        raise HistoryError(f"is no history of DBCop: {type(error).__name__}: {error}", file=file) from None
+        raise HistoryError(f"not a DBCop history: {type(error).__name__}: {error}", file=file) from None

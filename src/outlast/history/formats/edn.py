@@ -130,7 +130,7 @@ def _hashable(value: Any) -> Any:
 def _close(opener: str, items: list[Any], text: str, offset: int, file: str | None) -> Any:
     """Return the collection that a closing bracket completes."""
     if items and items[-1] is _DISCARD:
-        raise HistoryError("#_ or ^ with nothing after it", file=file, line=line_of(text, offset))
+        raise HistoryError("expected a value after #_ or ^", file=file, line=line_of(text, offset))
     if opener in "([":
         return items
     if opener == "#{":
@@ -138,14 +138,14 @@ def _close(opener: str, items: list[Any], text: str, offset: int, file: str | No
         members = frozenset(hashable)
         return members if len(members) == len(items) else Members(sorted(hashable, key=member_order))
     if len(items) % 2:
-        raise HistoryError("a map with a key but no value", file=file, line=line_of(text, offset))
+        raise HistoryError("a map has a key without a value", file=file, line=line_of(text, offset))
     return {_hashable(key): value for key, value in zip(items[::2], items[1::2], strict=True)}
 
 
 def _string(token: str, text: str, offset: int, file: str | None) -> str:
     """Return the text that a token in quotes stands for."""
     if len(token) == 1:
-        raise HistoryError("a string that never ends", file=file, line=line_of(text, offset))
+        raise HistoryError("unterminated string", file=file, line=line_of(text, offset))
     body = token[1:-1]
     if "\\" in body:
         body = re.sub(r"\\(u[0-9A-Fa-f]{4}|.)", _unescape, body, flags=re.DOTALL)
@@ -158,9 +158,9 @@ def _misplaced(
     """Return the error of a bracket that closes nothing or another kind of bracket. offsets: opener's, closer's."""
     line = line_of(text, offsets[1])
     if not opener:
-        return HistoryError(f"{closer} closes nothing", file=file, line=line)
-    opened = f"the {opener} of line {line_of(text, offsets[0])}"
-    return HistoryError(f"{closer} cannot close {opened}", file=file, line=line)
+        return HistoryError(f"unmatched {closer}", file=file, line=line)
+    opened = f"the {opener} on line {line_of(text, offsets[0])}"
+    return HistoryError(f"{closer} does not match {opened}", file=file, line=line)
 
 
 def _tokens(text: str) -> Iterator[re.Match[str]]:
@@ -194,7 +194,9 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
             start = match.start(1)
             if depth == depth_max:
                 line = line_of(text, start)
-                raise HistoryError(f"is nested deeper than {DEPTH_MAX} levels", file=file, line=line)
+                raise HistoryError(
+                    f"values are nested more than {DEPTH_MAX} levels deep", file=file, line=line
+                )
             stack.append((token, items, start))
             items = []
             if depth == 0 and not starts:
@@ -216,10 +218,12 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
             continue
         elif first == "#" and token[1:2] != "#":
             if len(token) == 1:
-                raise HistoryError("a # with nothing after it", file=file, line=line_of(text, start))
+                raise HistoryError("expected a tag after #", file=file, line=line_of(text, start))
             continue
         elif first == "\\" and len(token) == 1:
-            raise HistoryError("a lone backslash", file=file, line=line_of(text, start))
+            raise HistoryError(
+                "expected a character after the backslash", file=file, line=line_of(text, start)
+            )
         else:
             try:
                 value = atoms[token]
@@ -236,9 +240,9 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
     if stack:
         opener, _, start = stack[-1]
         line = line_of(text, start)
-        raise HistoryError(f"the {opener} is never closed: the file is cut short", file=file, line=line)
+        raise HistoryError(f"unexpected end of file: the {opener} is never closed", file=file, line=line)
     if forms and forms[-1] is _DISCARD:
-        raise HistoryError("#_ or ^ with nothing after it", file=file, line=line_of(text, len(text)))
+        raise HistoryError("expected a value after #_ or ^", file=file, line=line_of(text, len(text)))
     if len(forms) == 1 and isinstance(forms[0], list):
         return list(zip(forms[0], inner_starts, strict=True))
     return list(zip(forms, starts, strict=True))

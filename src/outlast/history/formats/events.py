@@ -41,24 +41,24 @@ def absurd_time(time: float, file: str | None, line: int | None = None) -> Histo
         f"the time {time!s:.40} is out of range",
         file=file,
         line=line,
-        hint="times are nanoseconds, since the test began or since 1970; they may also be left out",
+        hint="write times in nanoseconds since the start of the test or since 1970, or omit them",
     )
 
 
 def still_open(process: Any, f: str, op: int, file: str | None, line: int | None = None) -> HistoryError:
     """Return the error for an invocation by a process that has an op open."""
     return HistoryError(
-        f"process {written(process)} invokes :{f} while its op number {op} is still open",
+        f"process {written(process)} invokes :{f} before its previous operation (op {op}) has completed",
         file=file,
         line=line,
-        hint="a process does one thing at a time: give each client a process of its own",
+        hint="use a separate process number for each client; a process runs one operation at a time",
     )
 
 
 def never_invoked(process: Any, file: str | None, line: int | None = None) -> HistoryError:
     """Return the error for a completion by a process that has no op open."""
     return HistoryError(
-        f"process {written(process)} completes an op that it never invoked", file=file, line=line
+        f"process {written(process)} completes an operation that it never invoked", file=file, line=line
     )
 
 
@@ -76,7 +76,8 @@ def time_backwards(
 ) -> HistoryError:
     """Return the error for a completion that is earlier than its invocation."""
     message = (
-        f"time goes backwards: process {written(process)} completes at {complete_ns}, invoked at {invoke_ns}"
+        f"time goes backwards: process {written(process)} completes an operation at {complete_ns} that it invoked at "
+        f"{invoke_ns}"
     )
     return HistoryError(message, file=file, line=line)
 

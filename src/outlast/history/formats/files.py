@@ -27,14 +27,14 @@ def unreadable(file: str | None) -> Iterator[None]:
         yield
     except UnicodeDecodeError as error:
         raise HistoryError(
-            f"not text: {error.reason} at byte {error.start}", file=file, hint=SAVE_AS_UTF8
+            f"not a text file: {error.reason} at byte {error.start}", file=file, hint=SAVE_AS_UTF8
         ) from None
     except (EOFError, zlib.error, gzip.BadGzipFile) as error:
-        raise HistoryError(f"cut short, or no gzip file: {error}", file=file) from None
+        raise HistoryError(f"truncated or invalid gzip file: {error}", file=file) from None
     except RecursionError:
-        raise HistoryError("is nested too deep", file=file) from None
+        raise HistoryError("values are nested too deeply", file=file) from None
     except OSError as error:
-        raise HistoryError(f"cannot be read: {error.strerror or error}", file=file) from None
+        raise HistoryError(f"cannot read the file: {error.strerror or error}", file=file) from None
 
 
 def open_bytes(path: Path) -> BinaryIO:

@@ -40,7 +40,7 @@ def guess_format(path: Path) -> str:
                 guess = guess_of(stream.read(_HEAD), path.name)
     if guess is None:
         raise HistoryError(
-            "looks like no history that we know", file=str(path), hint="--format says what it is"
+            "cannot detect the history format", file=str(path), hint="specify it with --format"
         )
     return guess
 
@@ -49,7 +49,7 @@ def guess_text_format(text: str) -> str:
     """Return the format of a text. Raises HistoryError for one that looks like none that we know."""
     guess = guess_of(text[:_HEAD].encode())
     if guess is None:
-        raise HistoryError("the text looks like no history that we know", hint="say its format")
+        raise HistoryError("cannot detect the history format", hint="specify the format")
     return guess
 
 

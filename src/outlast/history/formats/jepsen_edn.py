@@ -27,7 +27,7 @@ def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
     """Read text with one more form after it, which a comment or a #_ that is not over would swallow."""
     forms = read_forms(text + " nil", depth_max=DEPTH_MAX - wrapped)
     if not forms or forms.pop()[1] <= len(text):
-        raise HistoryError("a record is cut short")
+        raise HistoryError("incomplete record")
     return list(_with_lines(forms, text, 0))
 
 

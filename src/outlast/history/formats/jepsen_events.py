@@ -117,18 +117,18 @@ def read_event(form: Any, file: str | None) -> Event:
     """Return the event that a form is. Raises HistoryError, without a line, for a form that is none."""
     if not isinstance(form, dict):
         shown = f"{form!r:.60}" if isinstance(form, str | int | float) else f"a {type(form).__name__}"
-        raise HistoryError(f"an event is a map, this is {shown}", file=file)
+        raise HistoryError(f"expected an event as a map, got {shown}", file=file)
     process, kind = form.get(":process", NAMELESS), form.get(":type")
     if isinstance(process, list | dict):
-        raise HistoryError(f"a :process is a number or a name, not {str(process)[:60]}", file=file)
+        raise HistoryError(f":process must be a number or a name, got {str(process)[:60]}", file=file)
     time_ns, f, outcome = form.get(":time"), _function(form), _outcome(form)
     if not _is_client(form):
-        return Event(f, outcome, dropped=f"of process {process}, which is not a client")
+        return Event(f, outcome, dropped=f"from process {process}, which is not a client")
     if isinstance(time_ns, float) and not abs(time_ns) <= TIME_NS_MAX:
         raise absurd_time(time_ns, file)
     if outcome is None and kind != ":invoke":
         shown = "no :type" if kind is None else f"the :type {str(kind).removeprefix(':')}"
-        raise HistoryError(f"an event with {shown}; it is :invoke, :ok, :fail or :info", file=file)
+        raise HistoryError(f"an event has {shown}; expected :invoke, :ok, :fail or :info", file=file)
     error = form.get(":error")
     if error is None and form.get(":rebalance-log"):
         error = REBALANCED

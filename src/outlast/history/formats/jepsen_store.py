@@ -40,16 +40,18 @@ def store_history(folder: Path, format_: str | None = None) -> Path | None:
         return folder / next((name for name in present if _HISTORIES[name] == format_), present[0])
     if binary := next((name for name in _BINARY if (folder / name).is_file()), None):
         raise HistoryError(
-            f"has no history.edn, and Outlast does not read Jepsen's binary {binary}",
+            f"history.edn is missing, and Outlast cannot read Jepsen's binary {binary}",
             file=str(folder),
             hint="if the run finished, write history.edn from the test's REPL: "
             '(jepsen.store/write-history! (jepsen.store/test "PATH"))',
         )
     if (folder / "jepsen.log").is_file():
-        hint = "jepsen.log shows whether the run ended before it saved its history"
-        raise HistoryError("is a Jepsen run without history.edn", file=str(folder), hint=hint)
+        hint = "check jepsen.log to see whether the run ended before it saved its history"
+        raise HistoryError("this Jepsen run has no history.edn", file=str(folder), hint=hint)
     for pattern in ("latest/history.edn", "*/history.edn", "*/*/history.edn"):
         if runs := sorted(folder.glob(pattern)):
-            hint = f"name one of them, such as {runs[-1].parent}"
-            raise HistoryError("holds Jepsen's histories in subdirectories", file=str(folder), hint=hint)
+            hint = f"specify one of them, such as {runs[-1].parent}"
+            raise HistoryError(
+                "the Jepsen histories are in subdirectories of this directory", file=str(folder), hint=hint
+            )
     return None

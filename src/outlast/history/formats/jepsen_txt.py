@@ -27,7 +27,7 @@ def _events(lines: Iterable[str], file: str | None) -> Iterator[tuple[dict[str, 
         fields = line.rstrip("\r\n").split("\t", 4)
         if len(fields) < 4:
             raise HistoryError(
-                f"not process, type, function and value with tabs between: {line.strip()[:60]!r}",
+                f"expected a tab-separated process, type, function and value, got {line.strip()[:60]!r}",
                 file=file,
                 line=number,
             )
@@ -50,5 +50,5 @@ def _form(text: str, file: str | None, line: int) -> Any:
         message = str(error).partition(": ")[2]
         raise HistoryError(f"{message}: {text.strip()[:60]!r}", file=file, line=line) from None
     if len(forms) != 1:
-        raise HistoryError(f"not one value: {text.strip()[:60]!r}", file=file, line=line)
+        raise HistoryError(f"expected exactly one value, got {text.strip()[:60]!r}", file=file, line=line)
     return forms[0][0]

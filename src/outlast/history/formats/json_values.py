@@ -23,11 +23,11 @@ def json_values(stream: TextIO, file: str | None, line: int = 1) -> Iterator[tup
         text.advance(1)
         while (following := text.skip(",")) != "]":
             if not following:
-                raise text.error("the array is never closed: the file is cut short")
+                raise text.error("unexpected end of file: the array is never closed")
             yield text.value()
         text.advance(1)
         if text.skip(""):
-            raise text.error("text after the end of the array")
+            raise text.error("unexpected text after the end of the array")
         return
     while text.skip(","):
         yield text.value()
@@ -80,12 +80,14 @@ class _Text:
             except json.JSONDecodeError as error:
                 cut = error.msg.startswith("Unterminated") or len(self.buffer) - error.pos < _NEAR
                 self.size *= 2  # a long value is decoded again as often as its length doubles
-                problem = self.error(f"no JSON: {error.msg}", error.pos)  # before reading on moves the buffer
+                problem = self.error(
+                    f"invalid JSON: {error.msg}", error.pos
+                )  # before reading on moves the buffer
                 if cut and self.more():
                     continue
                 raise problem from None
             except ValueError:  # Python's own limit
-                raise self.error("a number of more than 4,300 digits") from None
+                raise self.error("a number has more than 4,300 digits") from None
             line = self.line
             self.advance(end - self.at)
             return value, line

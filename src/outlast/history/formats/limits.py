@@ -68,4 +68,4 @@ def check_deadline() -> None:
     """Raise ReadingTimeoutError if the deadline has passed."""
     limits = _LIMITS.get()
     if limits is not None and limits.deadline is not None and now_ns() > limits.deadline:
-        raise ReadingTimeoutError("the deadline passed while the history was being read")
+        raise ReadingTimeoutError("timed out while reading the history")

@@ -29,7 +29,9 @@ def read_plume(lines: Iterable[str], file: str | None = None) -> Ops:
                 continue
             shown = repr(line.strip()[:60])
             raise HistoryError(
-                f"not r(key,value,session,txn) or w(key,value,session,txn): {shown}", file=file, line=number
+                f"expected r(key,value,session,txn) or w(key,value,session,txn), got {shown}",
+                file=file,
+                line=number,
             )
         f, key, value, session, name = match.groups()
         mop = [f, int(key), int(value)]

@@ -26,7 +26,7 @@ def read_porcupine_kv(text: str, file: str | None = None) -> Ops:
     for number, line in numbered_lines(text):
         match = _KV_LINE.fullmatch(line)
         if match is None:
-            raise HistoryError(f"not an op of a key-value store: {line[:80]!r}", file=file, line=number)
+            raise HistoryError(f"not a key-value operation: {line[:80]!r}", file=file, line=number)
         process, value = int(match["process"]), match["value"]
         if match["type"] == "invoke":
             pairer.invoke(process, match["f"], match["key"], value, line=number)

@@ -154,14 +154,14 @@ def throughput_panel(frame: TimeFrame, coarse: Series, fine: Series | None) -> C
 
     labels = {
         "kept": "acknowledged",
-        "lost": "acknowledged and lost",
-        "refused": "refused",
+        "lost": "later lost",
+        "refused": "failed",
         "unknown": "outcome unknown",
     }
     rough, sharp = curves(coarse), curves(fine) if fine is not None else {}
     ticks = nice_ticks(scale.low, scale.high, 4)
     lost = (
-        f"; at most {coarse.lost.max():,.0f} acknowledgements per second were lost later"
+        f"; at most {coarse.lost.max():,.0f} acknowledged writes per second were later lost"
         if coarse.lost.any()
         else ""
     )
@@ -173,7 +173,7 @@ def throughput_panel(frame: TimeFrame, coarse: Series, fine: Series | None) -> C
             Curve(kind, labels[kind], path, sharp.get(kind, "")) for kind, path in rough.items() if path
         ),
         ticks=tuple(Tick(round((1 - scale.share(value)) * 100, 2), f"{abs(value):,.0f}") for value in ticks),
-        says=f"Operations per second: at most {up:,.0f} acknowledged and {down:,.0f} refused or unknown{lost}.",
+        says=f"Operations per second: at most {up:,.0f} acknowledged and {down:,.0f} failed or unknown{lost}.",
         zero=round((1 - scale.share(0)) * 100, 2),
     )
 
@@ -195,11 +195,11 @@ def latency_panel(frame: TimeFrame, coarse: Series, fine: Series | None) -> Char
     rough, sharp = curves(coarse), curves(fine) if fine is not None else {}
     decades = [10.0**power for power in range(round(np.log10(scale.low)), round(np.log10(scale.high)) + 1)]
     worst = f"{known.max():,.0f} ms" if len(known) else "none"
-    labels = {"p50": "median", "p95": "95 %", "p99": "99 %", "max": "slowest"}
+    labels = {"p50": "median", "p95": "p95", "p99": "p99", "max": "max"}
     return ChartPanel(
         name="latency",
         title="Latency",
-        unit="of acknowledged ops",
+        unit="of successful operations",
         curves=tuple(
             Curve(kind, labels[kind], path, sharp.get(kind, "")) for kind, path in rough.items() if path
         ),
@@ -235,7 +235,7 @@ def lag_panel(frame: TimeFrame, history: History) -> ChartPanel | None:
             Tick(round((1 - scale.share(value)) * 100, 2), bytes_words(value))
             for value in nice_ticks(0, scale.high, 3)
         ),
-        says=f"How far each standby's replay was behind the primary, at most: {most}.",
+        says=f"Maximum replay lag of each standby: {most}.",
     )
 
 

@@ -11,6 +11,7 @@ from typing import Final
 from outlast.checkers.base import Verdict, worst
 from outlast.history.history import History
 from outlast.history.store import RunDocument
+from outlast.history.wording import plural, rounded_seconds
 from outlast.report.html.axes import TimeFrame, nice_ticks
 from outlast.report.html.chart import ChartPanel, throughput_panel
 from outlast.report.html.lanes import Bar, ChartData, fault_bars, run_end_s
@@ -18,6 +19,7 @@ from outlast.report.html.page import clock_words, render, settings_of
 from outlast.report.html.series import OpTimes, bucket_width_s, op_times, series
 from outlast.report.postgresql_version import version_lines
 from outlast.report.run_report import Number, RunReport, run_report
+from outlast.report.summary import summarize
 
 StoredRun = tuple[tuple[History, RunDocument], Path]
 """A run as it was loaded, and its folder."""
@@ -25,11 +27,11 @@ StoredRun = tuple[tuple[History, RunDocument], Path]
 MINIS_MAX: Final = 40
 MINI_BUCKETS: Final = 200
 _SPREADS: Final = {
-    "outage_s": ("Outage", "s"),
-    "acked_lost": ("Acknowledged writes lost", ""),
-    "two_writers_s": ("Two writers at once", "s"),
+    "acked_lost": ("Data loss (RPO), in writes", ""),
+    "outage_s": ("Downtime (RTO), in seconds", "s"),
+    "two_writers_s": ("Split brain, in seconds", "s"),
     "availability": ("Availability", ""),
-    "rejoin_s": ("Whole again after healing", "s"),
+    "rejoin_s": ("Time to rejoin, in seconds", "s"),
 }
 _FIGURES: Final[Mapping[str, Callable[[RunReport], Number | None]]] = {
     "outage_s": lambda run: run.outage_s,
@@ -109,7 +111,8 @@ def comparison_values(runs: Iterable[StoredRun]) -> dict[str, object]:
     verdicts = [side.run.verdict.value for side in kept]
     return {
         "verdict": str(worst(Verdict(verdict) for verdict in verdicts)),
-        "counts": {verdict: verdicts.count(verdict) for verdict in dict.fromkeys(verdicts)},
+        "tally": _tally(verdicts),
+        "summaries": [summarize(side.run) for side in kept],
         "runs": [side.run for side in kept],
         "documents": [side.document for side in kept],
         "common": common,
@@ -126,6 +129,15 @@ def comparison_values(runs: Iterable[StoredRun]) -> dict[str, object]:
         "started": [clock_words(side.document.started) for side in kept],
         "mini_ticks": [(round(value / end_s * 100, 2), f"{value:g} s") for value in nice_ticks(0, end_s, 8)],
     }
+
+
+def _tally(verdicts: list[str]) -> str:
+    """Return how many runs had each verdict, as a sentence."""
+    if set(verdicts) == {"pass"}:
+        return f"All {len(verdicts):,} runs passed."
+    verbs = {"fail": "failed", "pass": "passed", "invalid": "invalid", "unknown": "unknown"}
+    counts = [f"{verdicts.count(name):,} {verb}" for name, verb in verbs.items() if name in verdicts]
+    return f"{plural(len(verdicts), 'run')}: {', '.join(counts)}."
 
 
 def _keep(history: History, document: RunDocument, folder: Path) -> ComparedRun:
@@ -159,7 +171,7 @@ def _parts(kept: ComparedRun) -> dict[str, str]:
     return {
         "drill": f"{run.drill} on {run.system}",
         "profile": f"profile {run.profile}",
-        "sync": f"sync {run.sync}",
+        **({"sync": f"sync {run.sync}"} if run.sync else {}),
         **{f"version of {name}": f"{name} {version}" for name, version in kept.document.versions.items()},
     }
 
@@ -170,7 +182,7 @@ def _kinds(kept: list[ComparedRun]) -> tuple[str, list[str]]:
     names = list(dict.fromkeys(name for split in parts for name in split))
     common = [name for name in names if len({split.get(name) for split in parts}) == 1]
     apart = [", ".join(text for name, text in split.items() if name not in common) for split in parts]
-    return ", ".join(parts[0][name] for name in common), [label or "every run" for label in apart]
+    return ", ".join(parts[0][name] for name in common), [label or "same configuration" for label in apart]
 
 
 def _spread(name: str, runs: list[RunReport], kinds: list[str]) -> Spread | None:
@@ -186,7 +198,9 @@ def _spread(name: str, runs: list[RunReport], kinds: list[str]) -> Spread | None
     top = max(*known.values(), ticks[-1]) or 1.0
 
     def words(value: float) -> str:
-        return f"{value:.1%}" if name == "availability" else f"{value:,.3f} s" if unit else f"{value:,.0f}"
+        return (
+            f"{value:.1%}" if name == "availability" else rounded_seconds(value) if unit else f"{value:,.0f}"
+        )
 
     rows = []
     for kind in dict.fromkeys(kinds):
@@ -198,7 +212,7 @@ def _spread(name: str, runs: list[RunReport], kinds: list[str]) -> Spread | None
         said = (
             words(middle)
             if len(values) == 1
-            else f"{words(values[0])} – {words(middle)} – {words(values[-1])}"
+            else f"median {words(middle)} ({words(values[0])} to {words(values[-1])})"
         )
         dots = tuple(
             Dot(number, round(value / top * 100, 2), words(value), runs[number - 1].verdict)

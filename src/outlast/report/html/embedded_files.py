@@ -78,8 +78,8 @@ def ops_file(history: History, times: OpTimes, moments_s: list[float]) -> Embedd
     sink = io.BytesIO()
     write_csv(arrow.record_batch(columns), sink)
     which = f"all {total:,} operations" if kept == total else (
-        f"{kept:,} of {total:,} operations: those that did not succeed or were lost, those around faults, and evenly "
-        f"spaced others; the store has all"
+        f"{kept:,} of {total:,} operations: failed and lost ones, those near faults, and a sample of the "
+            "rest; the run directory has all of them"
     )  # fmt: skip
     return embed("ops", "ops.csv", which, sink.getvalue())
 
@@ -94,7 +94,7 @@ def observations_file(history: History) -> EmbeddedFile:
         for observation in history.observations:
             values = {name: getattr(observation, name) for name in names}
             writer.writerow((values | {"at_ns": round(seconds_in(history, observation.at_ns), 6)}).values())
-    about = f"{len(history.observations):,} observations of nodes and consensus store"
+    about = f"{len(history.observations):,} probes of the nodes and the DCS"
     return embed("observations", "observations.csv", about, lines.getvalue().encode())
 
 

@@ -1,41 +1,36 @@
-"""The figures that people ask for first, each beside its limit, and the outage taken apart beside the model's."""
+"""The tiles of a run's page, and the phases of its outage beside the downtime that its settings allow."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from outlast.checkers.availability.outage import Gap
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
+from outlast.history.wording import percent_beside, rounded_seconds
 from outlast.report.findings import CheckResult
-from outlast.report.run_report import Number, RunReport, lateness_words
+from outlast.report.run_report import RunReport
+from outlast.report.summary import OUTAGE_PHASES, Statement, summarize
 
 FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_writers_s": "split_brain"}
-"""The three that come first, by the check that holds each."""
-
-_TITLES: Final = {
-    "outage_s": "Outage",
-    "acked_lost": "Acknowledged writes lost",
-    "two_writers_s": "Two writers at once",
-    "availability": "Availability",
-    "replicas_equal": "Nodes equal in the end",
-    "rejoin_s": "Whole again after healing",
-    "wanted": "Waiting for a core",
-}
-_ABOUT: Final = {
-    "outage_s": "the longest time in which nothing was acknowledged that lasted",
-    "acked_lost": "told to the client as safe, and gone",
-    "two_writers_s": "acknowledging on a timeline that others had left",
-}
+"""The checks behind the three main figures."""
 
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """name: as the JSON has it. value: as it stands there. text: for reading. share: of its limit, 0 to 1, or None.
+    """A tile.
 
-    verdict: of the check that holds it, "" without one.
+    Attributes:
+        name: Its key in the run's JSON.
+        value: As in the JSON; None if it was not measured.
+        text: The value, written for people.
+        about: What explains the value.
+        limit: For example ``at most 30 s``, or "".
+        share: How much of the limit the value uses, from 0 to 1, or None.
+        verdict: That of its check, or "".
+        leading: Whether it belongs at the top of the page.
     """
 
     name: str
@@ -51,91 +46,78 @@ class Figure:
 
 
 def figures(run: RunReport) -> list[Figure]:
-    """Return a run's figures, the leading three first."""
-    checks = {check.name: check for check in run.checks}
-    # After a mistake the restore says what is lost.
-    holders = {**({"lost_writes": checks["restorable"]} if "restorable" in checks else {}), **checks}
-    measured: dict[str, Number | None] = {
-        "outage_s": run.outage_s,
-        "acked_lost": run.acked_lost,
-        "two_writers_s": run.two_writers_s,
-    }
-    shown = [
-        _limited(name, measured[name], holders.get(check), run.acked_writes)
-        for name, check in FIGURE_CHECKS.items()
+    """Return a run's tiles, the leading ones first. Among those, what was not measured comes last."""
+    summary = summarize(run)
+    leading = [
+        _stated("acked_lost", run.acked_lost, summary.data_loss, run.check("lost_writes")),
+        _stated("outage_s", run.outage_s, summary.downtime, run.check("outage")),
+        _stated("two_writers_s", run.two_writers_s, summary.split_brain, run.check("split_brain")),
+        *_anomalies(run.checks),
     ]
-    shown += _anomalies(run.checks)
-    shown.sort(key=lambda figure: figure.value is None)  # what this workload does not measure comes last
-    ops = run.ops
-    counted = f"{_count(ops.ok)} acknowledged, {_count(ops.fail)} refused, {_count(ops.info)} unknown"
-    availability = run.availability
-    if availability is not None:
-        shown.append(Figure("availability", _TITLES["availability"], availability, f"{availability:.2%}", "",
-                            counted, verdict=_verdict(checks.get("availability"))))  # fmt: skip
-    else:
-        shown.append(Figure("acked", "Operations acknowledged", run.acked, _count(run.acked), "", counted))
-    equal = run.replicas_equal
-    if equal is not None:
-        check = checks.get("replicas_equal")
-        about = check.summary if check is not None else ""
-        shown.append(Figure("replicas_equal", _TITLES["replicas_equal"], equal, "yes" if equal else "no", "",
-                            about, verdict=_verdict(check)))  # fmt: skip
-    rejoin = run.rejoin_s
-    if rejoin is not None:
-        shown.append(
-            Figure(
-                *("rejoin_s", _TITLES["rejoin_s"], rejoin, f"{rejoin:.3f}", "s"),
-                "from the last healing to a whole cluster",
-                verdict=_verdict(checks.get("rejoin")),
-            )
-        )
-    if run.lateness is not None:
-        wanted = run.lateness["wanted"]
-        assert isinstance(wanted, int | float)
-        shown.append(
-            Figure("wanted", _TITLES["wanted"], wanted, f"{wanted:.1%}", "", lateness_words(run.lateness))
-        )
-    return shown
+    return [*sorted(leading, key=lambda figure: figure.value is None), *_secondary(run)]
 
 
-def _anomalies(checks: Sequence[CheckResult]) -> list[Figure]:
-    """Return a figure for each checker that counts anomalies and is not one of the leading three."""
-    shown = []
+def _stated(name: str, value: float | None, statement: Statement, check: CheckResult | None) -> Figure:
+    limit = None if check is None else check.limit
+    share = (
+        min(1.0, value / limit) if value is not None and isinstance(limit, int | float) and limit else None
+    )
+    verdict = statement.verdict.value if statement.verdict else ""
+    return Figure(
+        name,
+        statement.label,
+        value,
+        statement.value,
+        "",
+        statement.detail,
+        statement.limit,
+        share,
+        verdict,
+        True,
+    )
+
+
+def _anomalies(checks: Sequence[CheckResult]) -> Iterator[Figure]:
+    """Yield a tile for each other check that found anomalies."""
     for check in checks:
-        if check.name in FIGURE_CHECKS.values() or not check.anomalies:
+        if check.name in (*FIGURE_CHECKS.values(), "restorable") or not check.anomalies:
             continue
-        counts = ", ".join(f"{anomaly} {_count(count)}" for anomaly, count in check.anomalies.items())
+        counts = ", ".join(f"{count:,} {anomaly}" for anomaly, count in check.anomalies.items())
         total = sum(check.anomalies.values())
         about = f"{counts}; {check.allowed}" if check.allowed else counts
-        shown.append(
-            Figure(
-                *(f"anomalies-{check.name}", f"Anomalies in {check.name}", total, _count(total), "", about),
-                verdict=_verdict(check),
-                leading=True,
-            )
+        name, title = f"anomalies-{check.name}", f"Anomalies ({check.name})"
+        yield Figure(name, title, total, f"{total:,}", "", about, verdict=_verdict(check), leading=True)
+
+
+def _secondary(run: RunReport) -> Iterator[Figure]:
+    ops = run.ops
+    counted = f"{ops.ok:,} operations succeeded, {ops.fail:,} failed, and {ops.info:,} had an unknown outcome"
+    if run.availability is None:
+        yield Figure("acked", "Successful operations", run.acked, f"{run.acked:,}", "", counted)
+    else:
+        check = run.check("availability")
+        limit = check.limit if check and isinstance(check.limit, float) else 0.0
+        text = percent_beside(run.availability, limit)
+        yield Figure(
+            "availability", "Availability", run.availability, text, "", counted, verdict=_verdict(check)
         )
-    return shown
-
-
-def _limited(name: str, value: Number | None, check: CheckResult | None, acked: int) -> Figure:
-    """Return one of the leading figures beside its limit."""
-    limit = None if check is None else check.limit
-    seconds = name.endswith("_s")
-    if value is None:
-        return Figure(name, _TITLES[name], value, "not measured", "", _ABOUT[name], verdict=_verdict(check),
-                      leading=True)  # fmt: skip
-    text = f"{value:.3f}" if seconds else _count(value)
-    about = _ABOUT[name]
-    if name == "acked_lost":
-        about = f"of {_count(acked)}, {about}"
-    share, limit_text = None, ""
-    if isinstance(limit, int | float) and not isinstance(limit, bool):
-        limit_text = f"{limit:g} s" if seconds else f"{limit:,}"
-        share = min(1.0, value / limit) if limit else (0.0 if value == 0 else 1.0)
-    unit = "s" if seconds else ""
-    return Figure(
-        name, _TITLES[name], value, text, unit, about, limit_text, share, _verdict(check), leading=True
-    )
+    if (equal := run.replicas_equal) is not None:
+        check = run.check("replicas_equal")
+        text, about = "yes" if equal else "no", check.summary if check else ""
+        yield Figure(
+            "replicas_equal", "Same data on all nodes", equal, text, "", about, verdict=_verdict(check)
+        )
+    if run.rejoin_s is not None:
+        about = "from healing the last fault until the cluster was healthy"
+        text, verdict = rounded_seconds(run.rejoin_s), _verdict(run.check("rejoin"))
+        yield Figure("rejoin_s", "Time to rejoin", run.rejoin_s, text, "", about, verdict=verdict)
+    if run.lateness is not None and isinstance(pressure := run.lateness["wanted"], int | float):
+        about = (
+            "this machine was overloaded, so timings may be high"
+            if run.lateness.get("too_busy")
+            else "share of the time that processes on this machine waited for a CPU"
+        )
+        yield Figure("wanted", "CPU pressure", pressure, f"{pressure:.0%}", "", about)
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +128,11 @@ class OutagePart:
     seconds: float
     width: float
     about: str
+
+    @property
+    def label(self) -> str:
+        """Its name for people."""
+        return OUTAGE_PHASES[f"{self.name}_s"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,9 +154,9 @@ class OutageSplit:
 
 
 _PARTS: Final = {
-    "detect": "until the loss of the old primary was noticed",
-    "promote": "until another node was primary",
-    "route": "until a client's write was acknowledged there",
+    "detect": "until the failure was detected",
+    "promote": "until another node had taken over",
+    "route": "until a client committed a write on that node",
 }
 
 
@@ -208,7 +195,3 @@ def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> 
 
 def _verdict(check: CheckResult | None) -> str:
     return "" if check is None or not check.judged else check.verdict.value
-
-
-def _count(value: Number) -> str:
-    return f"{value:,}"

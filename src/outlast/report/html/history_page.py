@@ -6,10 +6,15 @@ from outlast import __version__
 from outlast.checkers.offline import Checked
 from outlast.report.findings import CheckResult
 from outlast.report.html.embedded_files import ops_file
-from outlast.report.html.page import VERDICT_WORDS, check_section, render
+from outlast.report.html.page import check_section, render
 from outlast.report.html.series import op_times
 
-_WORDS = {**VERDICT_WORDS, "invalid": "The history shows nothing, so it proves nothing."}
+_HEADLINES = {
+    "pass": "The history satisfies the model.",
+    "fail": "The history violates the model.",
+    "unknown": "The check could not reach a verdict.",
+    "invalid": "The history has no successful operations to check.",
+}
 
 
 def history_page(name: str, checked: Checked) -> str:
@@ -20,7 +25,7 @@ def history_page(name: str, checked: Checked) -> str:
         name=name,
         checked=checked,
         version=__version__,
-        verdict_words=_WORDS[checked.verdict],
+        headline=_HEADLINES[checked.verdict],
         checks=[check_section(history, CheckResult.of(finding)) for finding in checked.checks],
         raws=[ops_file(history, op_times(history), [])],
     )

@@ -8,10 +8,11 @@ from typing import Final
 from outlast.checkers.durability.split_brain import TwoWriters
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import FaultRecord, History
+from outlast.history.wording import plural
 from outlast.report.fault_report import ending_note
 from outlast.report.html.axes import TimeFrame
 from outlast.report.html.losses import LossGroup
-from outlast.report.html.narrative import fault_words
+from outlast.report.html.narrative import DATABASE_ROLES, RoleNames, fault_words
 from outlast.report.html.series import OpTimes
 from outlast.report.nodes import lock_stretches, node_names, store_leaders, stretches
 
@@ -50,6 +51,7 @@ class ChartData:
     losses: tuple[LossGroup, ...]
     end_s: float
     writers: tuple[TwoWriters, ...] = ()
+    roles: RoleNames = DATABASE_ROLES
 
 
 def run_end_s(history: History, times: OpTimes) -> float:
@@ -72,12 +74,12 @@ def _node_lane(data: ChartData, frame: TimeFrame, node: str) -> Lane:
     for stretch in stretches(history, node, data.end_s):
         if not frame.shows(stretch.start_s, stretch.end_s):
             continue
-        label = {"silent": "no answer", "unseen": ""}.get(
-            stretch.role, f"{stretch.role} · timeline {stretch.timeline}"
+        label = {"silent": "unreachable", "unseen": ""}.get(
+            stretch.role, f"{data.roles.of(stretch.role)} · {data.roles.timeline} {stretch.timeline}"
         )
         label += " · async" if stretch.durability in ("async", "local", "off") else ""
-        waits = f", waits for {_WAITS[stretch.durability]}" if stretch.durability in _WAITS else ""
-        title = f"{node}: {label or 'not seen'}{waits}, {stretch.start_s:.3f} to {stretch.end_s:.3f} s"
+        waits = f", commits {_WAITS[stretch.durability]}" if stretch.durability in _WAITS else ""
+        title = f"{node}: {label or 'not probed'}{waits}, {stretch.start_s:.1f} to {stretch.end_s:.1f} s"
         bars.append(
             Bar(
                 frame.percent(stretch.start_s),
@@ -93,10 +95,10 @@ def _node_lane(data: ChartData, frame: TimeFrame, node: str) -> Lane:
 
 
 _WAITS: Final = {
-    "off": "nothing before it acknowledges",
-    "local": "its own disk only",
-    "async": "its own disk only",
-    "sync": "a standby before it acknowledges",
+    "off": "do not wait for the disk",
+    "local": "wait for the local disk only",
+    "async": "wait for the local disk only",
+    "sync": "wait for a standby",
 }
 
 
@@ -113,15 +115,17 @@ def _strips_of_acks(data: ChartData, frame: TimeFrame, node: str) -> list[Bar]:
     strips = []
     for group in data.losses:
         if group.node == node and frame.shows(group.first_s, group.last_s):
-            label = f"{len(group.ops):,} {'local-only writes' if group.local else 'acks'} lost"
-            when = f"{group.first_s:.3f} to {group.last_s:.3f} s"
+            label = f"{plural(len(group.ops), 'local-only write' if group.local else 'write')} lost"
+            when = f"{group.first_s:.1f} to {group.last_s:.1f} s"
             title = f"{label}: acknowledged by {node}{group.on_timeline}, {when}"
             strips.append(_bar(frame, group.first_s, group.last_s, "loss", label, title))
     for writer in data.writers:
         start_s, end_s = seconds_in(data.history, writer.start_ns), seconds_in(data.history, writer.end_ns)
         if writer.node == node and frame.shows(start_s, end_s):
-            label = f"second writer: {len(writer.ops):,} acks on timeline {writer.timeline}"
-            title = f"{label}, {start_s:.3f} to {end_s:.3f} s"
+            label = (
+                f"split brain · {plural(len(writer.ops), 'write')} on {data.roles.timeline} {writer.timeline}"
+            )
+            title = f"{label}, {start_s:.1f} to {end_s:.1f} s"
             strips.append(_bar(frame, start_s, end_s, "writer", label, title))
     return strips
 
@@ -131,11 +135,13 @@ def _bar(frame: TimeFrame, start_s: float, end_s: float, kind: str, text: str, t
 
 
 def _fault_bar(frame: TimeFrame, number: int, fault: FaultRecord, start_s: float, end_s: float) -> Bar:
-    effect = {True: "took effect", False: "DID NOT TAKE EFFECT", None: "effect not seen"}[fault.effective]
+    effect = {True: "took effect", False: "did not take effect", None: "effect not confirmed"}[
+        fault.effective
+    ]
     kind = "fault" if fault.effective is not False else "toothless"
-    title = f"fault {number}: {fault_words(fault)}, {start_s:.3f} to {end_s:.3f} s, {effect}"
+    title = f"fault {number}: {fault_words(fault)}, {start_s:.1f} to {end_s:.1f} s, {effect}"
     title += f"; {note}" if (note := ending_note(fault.ending, fault.ending_evidence)) else ""
-    return _bar(frame, start_s, end_s, kind, f"{number} {fault.fault}", title)
+    return _bar(frame, start_s, end_s, kind, fault.fault, title)
 
 
 def _fault_times(data: ChartData, fault: FaultRecord) -> tuple[float, float]:
@@ -150,9 +156,9 @@ def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
         start_s, end_s = _fault_times(data, fault)
         if frame.shows(start_s, end_s):
             band = _fault_bar(frame, number, fault, start_s, end_s)
-            bars.append(replace(band, text=f"{number} {fault.fault} on {', '.join(fault.targets)}"))
+            bars.append(replace(band, text=f"{fault.fault} · {', '.join(fault.targets)}"))
     placed = _packed(bars, first_row=0)
-    return (Lane("faults", tuple(placed), max(bar.row for bar in placed) + 1, "faults"),) if placed else ()
+    return (Lane("Faults", tuple(placed), max(bar.row for bar in placed) + 1, "faults"),) if placed else ()
 
 
 def _packed(bars: list[Bar], first_row: int) -> list[Bar]:
@@ -185,7 +191,7 @@ def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
             new = stretch.role == "primary" and stretch.timeline != led
             if new and stretch.start_s > 0 and frame.shows(stretch.start_s, stretch.start_s):
                 label = f"{node} promoted, timeline {stretch.timeline}"
-                title = f"{label}, {stretch.start_s:.3f} s"
+                title = f"{label}, {stretch.start_s:.1f} s"
                 marks.append(Bar(frame.percent(stretch.start_s), 0, "promotion", label, title))
             led = stretch.timeline if stretch.role == "primary" else led
     return marks
@@ -194,16 +200,16 @@ def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
 def lock_lanes(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
     """Return who held the leader's lock, and which member led the consensus store, as far as it was seen."""
     lanes = []
-    named = {"leader lock": lock_stretches(data.history, data.end_s)}
+    named = {"Leader lock": lock_stretches(data.history, data.end_s)}
     members = store_leaders(data.history, data.end_s)
     named["DCS leader"] = members
     for name, held in named.items():
         bars = []
         for start_s, end_s, holder in held:
             if frame.shows(start_s, end_s):
-                label = {"": "free", "?": "no answer"}.get(holder, holder)
+                label = {"": "none", "?": "unreachable"}.get(holder, holder)
                 kind = {"": "free", "?": "silent"}.get(holder, "lock")
-                title = f"{name}: {label}, {start_s:.3f} to {end_s:.3f} s"
+                title = f"{name}: {label}, {start_s:.1f} to {end_s:.1f} s"
                 bars.append(Bar(frame.percent(start_s), frame.width(start_s, end_s), kind, label, title))
         if bars:
             lanes.append(Lane(name, tuple(bars), kind="store"))

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from outlast.history.history import JSON
+from outlast.history.wording import rounded_seconds
 from outlast.report.html.compare import StoredRun, comparison_values
 from outlast.report.html.page import clock_words, render
 from outlast.report.matrix_report import CellReport, MatrixReport
@@ -90,7 +91,7 @@ def _cell(cell: CellReport, widest: float) -> MatrixCell:
     def place(value: float | None) -> float | None:
         return None if value is None else round(value / widest * 100, 2)
 
-    text = "" if outage is None else f"{outage.median:.3f} s ({outage.uncertainty()})"
+    text = "" if outage is None else f"{rounded_seconds(outage.median)} ({outage.uncertainty()})"
     return MatrixCell(
         profile=cell.profile,
         verdict=cell.verdict,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -20,8 +21,10 @@ from outlast.checkers.base import Evidence
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.split_brain import two_writers
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
+from outlast.history.wording import percent_beside, plural, seconds_beside
 from outlast.report.findings import CheckResult
 from outlast.report.html.axes import bytes_words
 from outlast.report.html.chart import Chart, part_chart, run_chart
@@ -29,7 +32,7 @@ from outlast.report.html.embedded_files import embed, observations_file, ops_fil
 from outlast.report.html.figures import figures, outage_splits
 from outlast.report.html.lanes import ChartData, run_end_s
 from outlast.report.html.losses import LossGroup, loss_groups, loss_rows
-from outlast.report.html.narrative import gaps, story
+from outlast.report.html.narrative import CONSENSUS_ROLES, DATABASE_ROLES, gaps, story
 from outlast.report.html.pictures import (
     BranchPicture,
     CyclePicture,
@@ -41,14 +44,15 @@ from outlast.report.html.pictures import (
 )
 from outlast.report.html.series import op_times
 from outlast.report.run_report import run_report
+from outlast.report.summary import summarize
 
-EVIDENCE_SHOWN: Final = 6
+EVIDENCE_SHOWN: Final = 5
 LOSS_ROWS: Final = 100
 VERDICT_WORDS: Final = {
     "pass": "Every check passed.",
-    "fail": "What must never happen, happened.",
-    "unknown": "Not every check could be decided.",
-    "invalid": "The experiment itself failed, so the run proves nothing.",
+    "fail": "At least one check failed.",
+    "unknown": "At least one check could not reach a verdict.",
+    "invalid": "The run did not go as planned, so it proves nothing.",
 }
 
 
@@ -64,7 +68,7 @@ class EvidenceItem:
 
 @dataclass(frozen=True, slots=True)
 class CheckSection:
-    """A finding as the page shows it. more: pieces of evidence that are not shown."""
+    """A finding as the page shows it. more: the number of cases that are not shown."""
 
     name: str
     title: str
@@ -93,14 +97,15 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
     """Return a run's page. folder: its store, of which only the name is shown. About 3 s for a million ops."""
     run = run_report(history, document, Path(folder.name))
     times = op_times(history)
+    roles = DATABASE_ROLES if run.postgresql.label else CONSENSUS_ROLES
     writers = tuple(writer for workload in history.ops.f_names for writer in two_writers(history, workload))
-    data = ChartData(history, times, loss_groups(history), run_end_s(history, times), writers)
+    data = ChartData(history, times, loss_groups(history), run_end_s(history, times), writers, roles)
     outages = gaps(history) if history.faults else {}
-    moments = story(history, data.losses, writers, data.end_s, run.load_end)
+    moments = story(history, data.losses, writers, data.end_s, run.load_end, roles)
     whole = {**run.to_document(), "cluster": dict(document.cluster), "drill_document": dict(document.drill),
              "versions": dict(document.versions)}  # fmt: skip
     raws = [
-        embed("run", "run.json", "the run document", json.dumps(whole, indent=1).encode()),
+        embed("run", "run.json", "the results and settings of the run", json.dumps(whole, indent=1).encode()),
         ops_file(history, times, [moment.at_s for moment in moments if moment.kind != "plain"]),
         observations_file(history),
     ]
@@ -116,7 +121,8 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         "report.html.j2",
         run=run,
         document=document,
-        verdict_words=VERDICT_WORDS.get(document.verdict, ""),
+        summary=summarize(run),
+        excerpts=_excerpts(history),
         figures=figures(run),
         story=moments,
         charts=charts,
@@ -132,6 +138,19 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
     )
 
 
+def _excerpts(history: History) -> list[dict[str, JSON]]:
+    """Return the log lines that the run stored with its history, in time order."""
+    return [
+        {
+            "at_s": seconds_in(history, line.at_ns),
+            "node": line.node,
+            "source": line.log,
+            "counted_text": line.text + (f" ({line.times} times)" if line.times > 1 else ""),
+        }
+        for line in sorted(history.said, key=lambda line: line.at_ns)
+    ]
+
+
 def check_section(history: History, check: CheckResult) -> CheckSection:
     """Return a finding as the page shows it."""
     return CheckSection(
@@ -140,7 +159,7 @@ def check_section(history: History, check: CheckResult) -> CheckSection:
         verdict=check.verdict,
         summary=check.summary,
         proofs=tuple(_proof(history, piece) for piece in check.evidence[:EVIDENCE_SHOWN]),
-        more=max(0, len(check.evidence) - EVIDENCE_SHOWN),
+        more=check.remainder(EVIDENCE_SHOWN),
         anomalies=check.anomalies,
         explained=check.explained,
         consistency=check.consistency,
@@ -198,9 +217,21 @@ def _environment() -> Environment:
         lstrip_blocks=True,
     )
     made.filters["bytes"] = bytes_words
-    made.filters["seconds"] = lambda value: f"{value:.3f} s"
+    made.filters["seconds"] = lambda value, limit=None: seconds_beside(value, limit)
+    made.filters["moment"] = lambda at_s: f"{round(at_s, 1) + 0.0:,.1f} s"
+    made.filters["percent"] = lambda share: percent_beside(share, 0.0)
+    made.filters["unbroken"] = lambda text: re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", text)
+    made.filters["plural"] = plural
+    made.filters["sentence"] = _sentence
     made.filters["count"] = lambda value: f"{value:,}"
     return made
+
+
+def _sentence(clause: str) -> str:
+    """Return a clause as a sentence. A setting or a node's name at its start keeps its spelling."""
+    first = clause.partition(" ")[0]
+    is_word = first.isalpha() and first != "fsync"
+    return f"{clause[:1].upper() if is_word else clause[:1]}{clause[1:].rstrip('.')}."
 
 
 def asset(name: str) -> str:

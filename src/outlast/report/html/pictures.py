@@ -22,9 +22,9 @@ INTERVALS_MAX: Final = 14
 VALUE_CHARS_MAX: Final = 60
 OUTCOME_WORDS: Final = {
     int(Outcome.OK): "acknowledged",
-    int(Outcome.FAIL): "refused",
+    int(Outcome.FAIL): "failed",
     int(Outcome.INFO): "unknown",
-    int(Outcome.LOCAL): "local only",
+    int(Outcome.LOCAL): "committed locally only",
 }
 
 

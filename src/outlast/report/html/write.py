@@ -52,10 +52,10 @@ def write_campaign_page(path: Path, campaign: CampaignReport, *, live: bool = Fa
 def check_page_file(path: Path) -> None:
     """Raise ConfigError for a file that no page can be written to: to be asked before long work."""
     if not path.name or path.is_dir():
-        raise ConfigError("is a folder", file=str(path), key="--html")
+        raise ConfigError("expected a file, got a directory", file=str(path), key="--html")
     if not os.access(path.parent, os.W_OK | os.X_OK):
         why = "is not writable" if path.parent.is_dir() else "does not exist"
-        raise ConfigError(f"its folder {why}", file=str(path), key="--html")
+        raise ConfigError(f"the parent directory {why}", file=str(path), key="--html")
 
 
 def write_html(path: Path, text: str) -> None:
@@ -64,7 +64,7 @@ def write_html(path: Path, text: str) -> None:
     try:
         write_atomic(path, text)
     except OSError as error:
-        raise ConfigError(f"cannot be written: {error.strerror}", file=str(path), key="--html") from error
+        raise ConfigError(f"cannot write the file: {error.strerror}", file=str(path), key="--html") from error
 
 
 if not TYPE_CHECKING:

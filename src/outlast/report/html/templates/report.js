@@ -59,6 +59,30 @@
     return `${Number(seconds.toFixed(places))} s`;
   }
 
+  // The label of a fault or a loss that is too long for its bar goes beside the bar, if there is room.
+  function placeLabels(chart) {
+    const moves = [];
+    const bars = [...chart.querySelectorAll(".bar:is(.fault, .toothless, .loss, .writer, .culprit)")];
+    for (const bar of bars) bar.classList.remove("label-after", "label-before");
+    for (const lane of new Set(bars.map((bar) => bar.closest(".plot")))) {
+      const view = lane.getBoundingClientRect();
+      const taken = [...lane.querySelectorAll(".bar")].map((bar) => bar.getBoundingClientRect());
+      for (const bar of bars.filter((one) => lane.contains(one))) {
+        const { left, right, top } = bar.getBoundingClientRect();
+        const widths = [...bar.querySelectorAll(".words > span")].map((part) => part.getBoundingClientRect().width);
+        const width = widths.reduce((sum, one) => sum + one, 0) + 8;
+        if (width <= right - left) continue;
+        const isFree = (from, to) => from >= view.left && to <= view.right
+          && !taken.some((box) => box.top === top && box.left < to - 1 && box.right > from + 1);
+        const from = [right, left - width].find((at) => isFree(at, at + width));
+        if (from === undefined) continue;
+        taken.push({ top, left: from, right: from + width });
+        moves.push([bar, from === right ? "label-after" : "label-before"]);
+      }
+    }
+    for (const [bar, side] of moves) bar.classList.add(side);
+  }
+
   class Chart {
     constructor(element) {
       this.element = element;
@@ -73,6 +97,7 @@
       this.listeners = [];
       this.pending = false;
       this.interact();
+      addEventListener("resize", () => this.draw());
     }
 
     get span() { return this.end - this.start; }
@@ -112,6 +137,7 @@
         const hidden = from < left && from + parseFloat(bar.style.width) > left ? (left - from) / 100 * width : 0;
         bar.style.setProperty("--pad", `${hidden}px`);
       }
+      placeLabels(this.element);
       for (const listener of this.listeners) listener();
     }
 
@@ -211,7 +237,6 @@
       this.longest = 0;
       for (let i = 0; i < n; i++) if (this.to[i] < this.chart.last) this.longest = Math.max(this.longest, this.to[i] - this.from[i]);
       this.chart.listeners.push(() => this.draw());
-      addEventListener("resize", () => this.draw());
       matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.draw());
       this.canvas.addEventListener("pointermove", (event) => this.pick(event));
       this.draw();
@@ -269,7 +294,7 @@
       const op = Object.fromEntries(this.head.map((name, place) => [name, cells[place] ?? ""]));
       const what = [op.f, op.key && `key ${op.key}`, op.payload || op.value].filter(Boolean).join(" ").slice(0, 90);
       const where = [op.node, op.timeline !== "0" && `timeline ${op.timeline}`].filter(Boolean).join(", ");
-      const took = op.took_ms === "" ? "never ended" : `${op.took_ms} ms`;
+      const took = op.took_ms === "" ? "never completed" : `${op.took_ms} ms`;
       return `op ${op.op}, client ${op.client}: ${what}; ${op.outcome}${op.fate ? ", LOST" : ""}, ${took}${where ? `, ${where}` : ""}${op.error ? ` (${op.error.slice(0, 80)})` : ""}`;
     }
   }
@@ -283,7 +308,10 @@
     for (const button of tools.querySelectorAll("button")) {
       button.addEventListener("click", () => {
         const { zoom, start, end } = button.dataset;
-        if (zoom === "in") chart.zoom(0.5);
+        if ("details" in button.dataset) {
+          button.setAttribute("aria-pressed", chart.element.classList.toggle("detailed"));
+          chart.draw();
+        } else if (zoom === "in") chart.zoom(0.5);
         else if (zoom === "out") chart.zoom(2);
         else if (zoom === "all") chart.show(chart.first, chart.last);
         else chart.show(Number(start), Number(end));
@@ -291,13 +319,14 @@
     }
     chart.pointed = (at) => {
       const i = Math.floor((at - buckets.start) / buckets.width);
-      const parts = [["acknowledged", "kept"], ["lost later", "lost"], ["refused", "refused"], ["unknown", "unknown"]]
+      const parts = [["acknowledged", "kept"], ["later lost", "lost"], ["failed", "refused"], ["unknown", "unknown"]]
         .filter(([, name]) => buckets[name][i])
         .map(([words, name]) => `${Math.round(buckets[name][i])}/s ${words}`);
-      readout.textContent = `${at.toFixed(3)} s: ${parts.join(", ") || "no operation ended"}`;
+      readout.textContent = `${at.toFixed(chart.span < 10 ? 3 : 1)} s: ${parts.join(", ") || "no operation completed"}`;
     };
   }
   for (const chart of charts.values()) chart.draw();
+  for (const intervals of document.querySelectorAll(".intervals")) placeLabels(intervals);
   const single = document.querySelector(".single");
   if (single) new Operations(charts.get("chart-run"), single);
 
