@@ -121,11 +121,7 @@ def case_element(
 def _lines(check: CheckResult) -> list[str]:
     """Return a check's summary, its cause and its evidence, a line each."""
     messages = [piece.message for piece in check.evidence]
-    more = (
-        [f"… and {len(messages) - EVIDENCE_MAX} more examples in the stored run"]
-        if len(messages) > EVIDENCE_MAX
-        else []
-    )
+    more = [f"… and {remainder:,} more"] if (remainder := check.remainder(EVIDENCE_MAX)) else []
     return [check.summary, *check.cause_lines, *messages[:EVIDENCE_MAX], *more]
 
 

@@ -66,9 +66,10 @@ def add_check(out: Lines, check: CheckResult, indent: int = 2) -> None:
     for piece in check.evidence[:EVIDENCE_MAX]:
         for line in piece.message.split("\n"):
             out.prose(line, lead=below)
-    if len(check.evidence) > EVIDENCE_MAX:
-        shown = f"Showing {EVIDENCE_MAX} of {len(check.evidence):,} recorded examples"
-        out.prose(f"{shown}; --json lists them all.", "dim", below)
+    if remainder := check.remainder(EVIDENCE_MAX):
+        stored = len(check.evidence)
+        listed = f" (--json lists the first {stored:,})" if stored > EVIDENCE_MAX else ""
+        out.prose(f"… and {remainder:,} more{listed}", "dim", below)
 
 
 def limit_text(check: CheckResult) -> str:

@@ -66,4 +66,4 @@ def test_much_evidence_is_cut_and_said_to_be() -> None:
     many = [f"lost {i}" for i in range(EVIDENCE_MAX + 5)]
     text = junit([run("fail", check("lost_writes", "fail", *many))])
     assert f"lost {EVIDENCE_MAX - 1}\n" in text and f"lost {EVIDENCE_MAX}\n" not in text
-    assert "and 5 more examples in the stored run" in text
+    assert "… and 5 more" in text
