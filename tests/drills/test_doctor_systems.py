@@ -76,7 +76,7 @@ async def test_a_dead_monitor_and_an_empty_dashboard_are_found_and_a_healthy_clu
     await host.signal(signal.SIGKILL, pids=[one.pid for one in await host.processes() if one.pid > 1])
     try:
         await found(cluster, "services", f"{exporter} is not responding")
-        await found(cluster, "dashboard empty", "its panels stay empty")
+        await found(cluster, "dashboard empty", "have no data")
     finally:
         await start_member(cluster, exporter)
     await wait_until_ready(cluster, 60)

@@ -81,7 +81,7 @@ def test_prometheus_knows_every_standbys_lag_and_status_shows_who_watches(ports:
     assert {one["metric"]["node"] for one in series} == {"pg-node-2", "pg-node-3"}
     status = outlast("status", "--json").json
     there = {node["name"]: node for node in status["nodes"] if node["role"] == "exporter"}
-    assert set(there) == {"exporter", "prometheus", "alertmanager"}
+    assert set(there) == {"exporter", "prometheus", "alertmanager", "grafana"}
     assert all(node["healthy"] and node["published_port"] for node in there.values())
     assert f"prometheus: http://127.0.0.1:{ports['prometheus']}" in outlast("status").out
     rules = json.loads(get(ports["prometheus"], "/api/v1/rules"))["data"]["groups"][0]["rules"]
@@ -144,7 +144,9 @@ async def test_rules_of_ones_own_fire_on_a_cause_and_those_that_never_can_are_to
         "PatroniKnows": "not-fired",
     }
     lacks = {row.rule.name: [(lack.series, lack.words) for lack in row.lacks] for row in rows}
-    assert lacks["NoLeader"] == [("patroni_master", "nobody exports it; the nearest is patroni_primary")]
+    assert lacks["NoLeader"] == [
+        ("patroni_master", "no target exports this metric; the closest match is patroni_primary")
+    ]
     assert "scope is patroni" in lacks["OtherScope"][0][1]
     groups = json.loads(get(ports["prometheus"], "/api/v1/rules"))["data"]["groups"]
     assert [group["name"] for group in groups] == ["outlast"]  # nothing of them stays

@@ -73,6 +73,7 @@ def test_the_wheel_holds_the_packages_whole_and_nothing_else(built: Path) -> Non
     for folder in (
         "web/static",
         "report/html/templates",
+        "plugins/monitoring/page/static",
         "plugins/monitoring/rules",
         "plugins/monitoring/dashboards",
         "plugins/pgpool/dashboards",

@@ -224,7 +224,7 @@ bin_option = click.option(
     multiple=True,
     metavar="NAME=PATH",
     callback=lambda _context, _param, builds: tuple(f"bin.{build}" for build in builds),
-    help="Run your own build of postgres, patroni, pg_autoctl, pgpool, repmgr or etcd.",
+    help="Run your own build of postgres, patroni, pg_autoctl, pgpool, repmgr, etcd or grafana.",
 )
 route_option = click.option(
     "--route",

@@ -19,7 +19,7 @@ from outlast.clusters.early_exit import failing_on_exit
 from outlast.clusters.lookup import lab_folder, write_spec
 from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import find_service, published_ports, start_services
-from outlast.clusters.spec_refusal import ignored_section, spec_refusal
+from outlast.clusters.spec_refusal import ignored_section, refused_service_build, spec_refusal
 from outlast.clusters.zone_links import apply_links
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
@@ -183,7 +183,7 @@ async def bring_up(
     On any failure, and when cancelled, nothing stays. Raises ConfigError for a name in use, UnavailableError,
     ClusterError, HostError.
     """
-    if ignored := ignored_section(spec):
+    if ignored := ignored_section(spec) or refused_service_build(spec):
         raise UnsuitableError(ignored, key="cluster")
     kind = system(spec.system)
     kind.check(spec)

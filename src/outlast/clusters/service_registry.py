@@ -239,5 +239,7 @@ def watcher_addresses(cluster: Cluster) -> list[str]:
     for service in cluster.spec.services:
         port = cluster.lab.published.get(service.name)
         if port is not None and (path := SERVICES[service.kind].page) is not None:
-            lines.append(f"{service.kind}: http://127.0.0.1:{port.port}{path}")
+            lines.append(
+                SERVICES[service.kind].page_line(cluster, service, f"http://127.0.0.1:{port.port}{path}")
+            )
     return lines

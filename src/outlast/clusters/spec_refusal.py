@@ -11,6 +11,7 @@ from outlast.config import ClusterSpec
 from outlast.config.sections import SECTIONS
 from outlast.routes.registry import refused as refused_routes
 from outlast.systems.registry import system
+from outlast.systems.service import SERVICES
 
 
 def spec_refusal(spec: ClusterSpec) -> str | None:
@@ -21,6 +22,7 @@ def spec_refusal(spec: ClusterSpec) -> str | None:
         or system(spec.system).illegal(spec)
         or refused_routes(spec)
         or _refused_section(spec)
+        or refused_service_build(spec)
     )
 
 
@@ -49,6 +51,21 @@ def ignored_server_setting(spec: ClusterSpec) -> str | None:
         declared = cast("FieldInfo", ClusterSpec.__dataclass_fields__[key].default)
         if getattr(spec, key) != declared.default:
             return f"{key} would have no effect, because {spec.system} has no PostgreSQL servers; remove it"
+    return None
+
+
+def refused_service_build(spec: ClusterSpec) -> str | None:
+    """Return why a service's program that ``bin`` names would not run, or None."""
+    kinds = {service.kind for service in spec.services}
+    for name in spec.bin:
+        for kind, service in SERVICES.items():
+            if name in service.builds and kind not in kinds:
+                return (
+                    f"bin.{name} would have no effect, because this cluster has no {kind} service; "
+                    "start it with: outlast up --with monitoring"
+                )
+            if name in service.builds and (reason := service.illegal(spec)):
+                return reason
     return None
 
 

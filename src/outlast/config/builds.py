@@ -11,11 +11,14 @@ from pydantic import AfterValidator, PlainValidator
 
 from outlast.config.fields import Line
 from outlast.config.traits import offered
+from outlast.registry import Registry
 
 
 def buildable() -> Iterator[str]:
     """Yield the programs that ``bin`` may name. Names may repeat."""
-    return offered(None, lambda traits: traits.builds)
+    yield from offered(None, lambda traits: traits.builds)
+    for service in Registry[object]("services").values():
+        yield from getattr(service, "builds", ())
 
 
 def _buildable(value: object) -> str:

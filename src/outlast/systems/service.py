@@ -31,6 +31,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
         runs_operator_scripts: Whether scripts on its host act as an operator, so that they need a run's restrictions.
         examinations: What ``outlast doctor --lab`` checks in a lab that has this service, by the name that it prints.
         monitors: Whether it is part of the monitoring that a suite with ``watched`` gives its clusters.
+        builds: The names in a cluster's ``bin`` that only this service runs.
     """
 
     kind: str
@@ -43,6 +44,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     relays_tls: bool = False
     runs_operator_scripts: bool = False
     monitors: bool = False
+    builds: tuple[str, ...] = ()
     examinations: Mapping[str, Examination] = {}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
@@ -59,6 +61,10 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     @abstractmethod
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
         """Return whether it serves now."""
+
+    def page_line(self, cluster: Cluster, service: ServiceSpec, url: str) -> str:
+        """Return the line that ``up`` and ``status`` print for its page."""
+        return f"{service.kind}: {url}"
 
     def rendered_settings(self, spec: ClusterSpec, service: ServiceSpec) -> Sequence[RenderedSettings]:
         """Return the settings that a lab gives it. A report lists those that differ from the defaults."""

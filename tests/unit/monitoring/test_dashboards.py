@@ -50,8 +50,9 @@ def test_every_dashboard_is_whole(board: Dashboard) -> None:
     for panel in document["panels"]:
         check_panel(panel)
     check_places(document["panels"])
-    (faults,) = document["annotations"]["list"]
-    assert faults["expr"] and faults["datasource"]["uid"] == "${datasource}"
+    annotations = document["annotations"]["list"]
+    assert [one["name"] for one in annotations] == ["Faults", "Failovers"]
+    assert all(one["expr"] and one["datasource"]["uid"] == "${datasource}" for one in annotations)
 
 
 def check_panel(panel: dict[str, Any]) -> None:

@@ -84,19 +84,27 @@ def test_a_rule_file_is_read_and_long_waits_are_shortened(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("text", "words", "key"),
     [
-        ("spec: {}", "no groups", None),
-        ("groups: []", "no groups", "groups"),
+        ("spec: {}", "no rule groups", None),
+        ("groups: []", "no rule groups", "groups"),
         ("groups: [{name: g}]", "no rules", "groups.0.rules"),
         ("groups: [{rules: [{alert: A, expr: up}]}]", "no name", "groups.0"),
         ("groups: [{name: g, rules: [{alert: A}]}]", "A has no expr", "groups.0.rules.0.expr"),
-        ("groups: [{name: g, rules: [{expr: up}]}]", "either alert or record", "groups.0.rules.0"),
-        ("groups: [{name: g, rules: [{alert: A, expr: 'sum(up'}]}]", "not closed", "groups.0.rules.0.expr"),
+        ("groups: [{name: g, rules: [{expr: up}]}]", "exactly one of alert and record", "groups.0.rules.0"),
+        (
+            "groups: [{name: g, rules: [{alert: A, expr: 'sum(up'}]}]",
+            "unclosed bracket",
+            "groups.0.rules.0.expr",
+        ),
         (
             "groups: [{name: g, rules: [{alert: A, expr: up, for: soon}]}]",
             "not a duration",
             "groups.0.rules.0.for",
         ),
-        ("groups: [{name: g, rules: [{alert: A, expr: up, fro: 1m}]}]", "no key fro", "groups.0.rules.0.fro"),
+        (
+            "groups: [{name: g, rules: [{alert: A, expr: up, fro: 1m}]}]",
+            "unknown key fro",
+            "groups.0.rules.0.fro",
+        ),
         ("groups: [{name: g, rules: [{record: a:b, expr: up}]}]", "no alert", "groups"),
         ("groups: [{name: g, rules: {alert: A}}]", "no rules", "groups.0.rules"),
         ("- a", "must be a mapping", None),
@@ -134,7 +142,11 @@ def test_a_rule_that_fires_while_nothing_is_broken_is_a_false_alarm_unless_it_as
 
 
 def test_a_rule_that_can_never_fire_fails_the_drill_and_ours_do_not_count() -> None:
-    lacks = (LackingSeries("patroni_master", "nobody exports it; the nearest is patroni_primary"),)
+    lacks = (
+        LackingSeries(
+            "patroni_master", "no target exports this metric; the closest match is patroni_primary"
+        ),
+    )
     never = judged("patroni_master == 0", lacks=lacks)
 
     def verdict(*rows: OwnRuleRow) -> Verdict:

@@ -98,7 +98,7 @@ class _Asked:
         """Return the cluster, with more answers. Raises ConfigError or UnavailableError for what can't be."""
         spec = load_cluster(self._source, [*self._answers, *more, *self._given])
         spec = with_route(spec, route or self._route)
-        spec = with_monitoring(spec) if self._monitored else spec
+        spec = with_monitoring(spec, "grafana") if self._monitored else spec
         kind = system(spec.system)
         kind.check(spec)
         if reason := kind.unavailable_reason(with_archive(spec, lab_folder("asked"))):

@@ -178,7 +178,7 @@ async def _up(
         spec = env.applied_to(spec)
         passwords = env.passwords(spec.user, SUPERUSER)
     if "monitoring" in extras:
-        spec = with_monitoring(spec)
+        spec = with_monitoring(spec, "grafana")
     lab = lifecycle.free_name(spec.name) if name is None else name
     with Reporter(f"up {lab}") as progress:
         brought_up = await lifecycle.bring_up(spec, lab, progress, keep=True, passwords=passwords)

@@ -17,10 +17,10 @@ if TYPE_CHECKING:
 @click.command()
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
 @click.option("--prometheus", "url", metavar="URL", default="http://127.0.0.1:9090", show_default=True,
-              help="The URL at which Grafana reaches Prometheus.")  # fmt: skip
+              help="Prometheus URL for Grafana's data source.")  # fmt: skip
 @json_option
 def dashboards(folder: Path, url: str, as_json: bool) -> None:
-    """Write the Grafana dashboards and the provisioning files that load them below FOLDER."""
+    """Write the Grafana dashboards and their provisioning files to the directory FOLDER."""
     from outlast.plugins.monitoring.grafana.export import write_all  # here: it reads every plugin's list
 
     written = write_all(folder, url)

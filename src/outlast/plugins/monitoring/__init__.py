@@ -11,13 +11,13 @@ PLUGIN = Plugin(
     },
     programs={
         "prometheus": MachineProgram("prometheus", "monitoring", rank=50),
-        "promtool": MachineProgram("prometheus", "tests of alerting rules", rank=50),
+        "promtool": MachineProgram("prometheus", "testing alerting rules", rank=50),
         "amtool": MachineProgram(
-            "prometheus-alertmanager", "checks of Alertmanager's configuration", rank=50
+            "prometheus-alertmanager", "validating the Alertmanager configuration", rank=50
         ),
         "prometheus-alertmanager": MachineProgram("prometheus-alertmanager", "alerts", rank=50),
         "prometheus-postgres-exporter": MachineProgram(
-            "prometheus-postgres-exporter", "PostgreSQL's metrics", rank=50
+            "prometheus-postgres-exporter", "PostgreSQL metrics", rank=50
         ),
     },
     dashboards={

@@ -110,14 +110,14 @@ def _modules(root: Path, system: str) -> list[Path]:
     """Return the files below root that the exporter imports. Asked of a Python of its own: this one has more."""
     if (owner := EXPORTER_PROBES.plugin_of(system)) is not None and owner not in built_in_plugins():
         raise UnavailableError(
-            f"a compose project cannot have the exporter's probes of the plugin {owner.name}",
+            f"cannot include the exporter probes of plugin {owner.name} in a Compose project",
             hint="export the cluster without an exporter",
         )
     done = subprocess.run(
         [sys.executable, "-c", _MODULES, system], capture_output=True, text=True, check=False
     )
     if done.returncode != 0:
-        raise HarnessError(f"the exporter cannot be imported: {done.stderr.strip()}")
+        raise HarnessError(f"cannot import the exporter: {done.stderr.strip()}")
     places = map(Path, done.stdout.splitlines())
     return [place for place in places if place.is_relative_to(root / "outlast")]
 

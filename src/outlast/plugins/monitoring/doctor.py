@@ -32,7 +32,7 @@ async def dashboards(cluster: Cluster, _view: ClusterView) -> list[Problem]:
         if host.is_on:
             wrong += await _prometheus(cluster, service)
         else:
-            said = f"the host of {service.name} is off, so dashboards are empty"
+            said = f"the host of {service.name} is powered off, so the dashboards have no data"
             wrong.append((CheckState.BAD, said, "outlast heal"))
     return wrong
 
@@ -46,7 +46,7 @@ async def _prometheus(cluster: Cluster, service: ServiceSpec) -> list[Problem]:
         return [
             (
                 CheckState.BAD,
-                f"{service.name} does not answer, so dashboards are empty: {error}",
+                f"{service.name} is unreachable, so the dashboards have no data: {error}",
                 "outlast heal",
             )
         ]
@@ -57,15 +57,23 @@ async def _prometheus(cluster: Cluster, service: ServiceSpec) -> list[Problem]:
         waits = target["health"] == "unknown"  # it has been asked for the first time only just now
         jobs[job] = jobs.get(job, False) or waits
         if target["health"] == "down":
-            said = f"{service.name} gets nothing from {place}: {target.get('lastError', '')}"
-            wrong.append((CheckState.BAD, f"{said}; its panels stay empty", f"{logs}; outlast heal"))
+            said = f"{service.name} cannot scrape {place}: {target.get('lastError', '')}"
+            wrong.append(
+                (CheckState.BAD, f"{said}; the panels for this target have no data", f"{logs}; outlast heal")
+            )
     if not jobs:
-        wrong.append((CheckState.BAD, f"{service.name} has nothing to ask, so dashboards are empty", logs))
+        wrong.append(
+            (CheckState.BAD, f"{service.name} has no scrape targets, so the dashboards have no data", logs)
+        )
     filled = {row["metric"].get("job") for row in samples.get("result", ())}
     for job, waits in jobs.items():
         if job not in filled and not waits and not wrong:
             wrong.append(
-                (CheckState.BAD, f"{service.name} has no figures of {job}: its panels stay empty", logs)
+                (
+                    CheckState.BAD,
+                    f"{service.name} has no samples for job {job}, so its panels have no data",
+                    logs,
+                )
             )
     return wrong
 
@@ -77,7 +85,7 @@ async def _ask(cluster: Cluster, service: ServiceSpec, path: str) -> Mapping[str
     )
     data = answer.field("data")
     if answer.status != 200 or not isinstance(data, Mapping):
-        raise ValueError(f"it says {answer.status}")
+        raise ValueError(f"it returned HTTP {answer.status}")
     return data
 
 

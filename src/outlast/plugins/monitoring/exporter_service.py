@@ -82,7 +82,7 @@ async def _make_role(cluster: Cluster) -> str:
     password = credentials.generate(cluster.lab.folder, [*known.passwords, ROLE]).password(ROLE)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     if primary is None or not isinstance(cluster, HasServers):
-        raise ClusterError("no node takes writes, so the exporter's role cannot be made")
+        raise ClusterError("cannot create the exporter's database role: the cluster has no primary")
     connection = await cluster.connect(primary, timeout_s=10.0)
     try:
         there = await connection.execute("SELECT 1 FROM pg_roles WHERE rolname = %s", (ROLE,))

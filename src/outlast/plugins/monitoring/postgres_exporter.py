@@ -73,7 +73,7 @@ async def wait_until_listening(lab: Lab, host: Host, config: ExporterConfig) -> 
     for number, node in enumerate(config.nodes):
         probe = partial(_probe, lab, (host.address, FIRST_PORT + number))
         try:
-            await wait_for(probe, READY_TIMEOUT_S, f"{PROGRAM} for {node.name} to answer")
+            await wait_for(probe, READY_TIMEOUT_S, f"{PROGRAM} for {node.name} to respond")
         except ClusterError as error:
             raise ClusterError(f"{error.message}\n{last_lines(host.folder / _log(node.name))}") from error
 
@@ -83,7 +83,7 @@ async def _probe(lab: Lab, at: tuple[str, int]) -> str:
     try:
         answer = await http.request(lab, at, "GET", "/", timeout_s=PROBE_TIMEOUT_S)
     except OSError as error:
-        return f"no answer ({error})"
+        return f"it is unreachable ({error})"
     return "" if answer.status == 200 else f"HTTP status {answer.status}"
 
 

@@ -64,7 +64,7 @@ def lacking(expr: str, is_there: Callable[[Selector], bool]) -> tuple[Selector, 
     reader = _ExpressionReader(_tokens(expr), is_there)
     missing = reader.alternatives()
     if reader.peek() is not None:
-        raise PromqlError(f"nothing opens this {reader.peek()!r}")
+        raise PromqlError(f"unmatched {reader.peek()!r}")
     return tuple(dict.fromkeys(missing))
 
 
@@ -74,7 +74,7 @@ def _tokens(expr: str) -> list[tuple[str, str]]:
     while at < len(expr):
         match = _TOKEN.match(expr, at)
         if match is None:
-            raise PromqlError(f"cannot be read from {expr[at : at + 20]!r} on")
+            raise PromqlError(f"syntax error at {expr[at : at + 20]!r}")
         at = match.end()
         if match.lastgroup != "space":
             tokens.append((match.lastgroup or "", match.group()))
@@ -146,7 +146,7 @@ class _ExpressionReader:
             self._at += 1
             selectors += self.alternatives()
         if self.peek() != ")":
-            raise PromqlError("a bracket is not closed")
+            raise PromqlError("unclosed bracket")
         self._at += 1
         return selectors
 
@@ -168,4 +168,4 @@ class _ExpressionReader:
             self._at += 1
             if text == end and self._tokens[self._at - 1][0] == "sign":
                 return [token for _kind, token in self._tokens[start : self._at]]
-        raise PromqlError(f"a {end!r} is lacking")
+        raise PromqlError(f"missing {end!r}")

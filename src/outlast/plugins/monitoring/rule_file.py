@@ -72,9 +72,9 @@ def read_rule_file(path: str) -> RuleFile:
     groups = document.data.get("groups")
     if not isinstance(groups, list) or not groups:
         raise document.error(
-            "is no Prometheus rule file: it has no groups",
+            "not a Prometheus rule file: no rule groups found",
             ("groups",),
-            hint="groups: [{name: mine, rules: [{alert: A, expr: up == 0}]}]",
+            hint="use this format: groups: [{name: mine, rules: [{alert: A, expr: up == 0}]}]",
         )
     rules: list[OwnRule] = []
     drilled: list[dict[str, object]] = []
@@ -83,7 +83,7 @@ def read_rule_file(path: str) -> RuleFile:
         rules += [rule for rule, _text in group_rules]
         drilled.append({"name": f"own-{number}", "rules": [text for _rule, text in group_rules]})
     if not any(rule.is_alert for rule in rules):
-        raise document.error("has no alert: no rule of it has the key alert", ("groups",))
+        raise document.error("the file contains no alerting rules", ("groups",))
     _check_by_promtool(path)
     return RuleFile(path, tuple(rules), json.dumps({"groups": drilled}, indent=1))
 
@@ -92,10 +92,12 @@ def _rules_of(document: Document, group: object, number: int) -> list[tuple[OwnR
     """Return a group's rules, each with what Prometheus is given of it."""
     place = ("groups", number)
     if not isinstance(group, Mapping):
-        raise document.error("must be a mapping with name and rules", place)
+        raise document.error("expected a mapping with the keys name and rules", place)
     for key in group:
         if key not in _GROUP_KEYS:
-            raise document.error(f"a group has no key {key}", (*place, key), hint=", ".join(_GROUP_KEYS))
+            raise document.error(
+                f"unknown key {key} in a rule group", (*place, key), hint=", ".join(_GROUP_KEYS)
+            )
     if not isinstance(group.get("name"), str):
         raise document.error("the group has no name", place)
     rules = group.get("rules")
@@ -108,18 +110,18 @@ def _rule(
     document: Document, rule: object, place: tuple[str | int, ...]
 ) -> tuple[OwnRule, dict[str, object]]:
     if not isinstance(rule, Mapping):
-        raise document.error("must be a mapping with alert and expr", place)
+        raise document.error("expected a mapping with the keys alert and expr", place)
     for key in rule:
         if key not in _RULE_KEYS:
-            raise document.error(f"a rule has no key {key}", (*place, key), hint=", ".join(_RULE_KEYS))
+            raise document.error(f"unknown key {key} in a rule", (*place, key), hint=", ".join(_RULE_KEYS))
     names = [key for key in ("alert", "record") if isinstance(rule.get(key), str) and rule[key]]
     if len(names) != 1:
-        raise document.error("a rule has either alert or record, with a name", place)
+        raise document.error("a rule must set exactly one of alert and record", place)
     expr = rule.get("expr")
     if isinstance(expr, int | float) and not isinstance(expr, bool):
         expr = f"{expr}"
     if not isinstance(expr, str) or not expr.strip():
-        raise document.error(f"{rule[names[0]]} has no expr", (*place, "expr"))
+        raise document.error(f"rule {rule[names[0]]} has no expr", (*place, "expr"))
     try:
         selectors(expr)
         for_s = _duration_s(rule.get("for", "0"))
@@ -144,7 +146,7 @@ def _duration_s(value: object) -> float:
     """Return a duration as Prometheus writes it, 1h30m, in seconds. Raises ValueError."""
     text = str(value).strip()
     if not _DURATION.fullmatch(text):
-        raise ValueError(f"{text[:40]!r} is not a duration; write 30s, 5m or 1h30m")
+        raise ValueError(f"{text[:40]!r} is not a duration; expected a value such as 30s, 5m or 1h30m")
     return sum(int(number) * _UNITS_S[unit] for number, unit in re.findall(r"([0-9]+)(ms|[smhdwy])", text))
 
 
@@ -163,4 +165,6 @@ def _check_by_promtool(path: str) -> None:
     if done.returncode != 0:
         said = [line.strip() for line in (done.stdout + done.stderr).splitlines() if line.strip()]
         message = next((line for line in reversed(said) if "rror" in line or "could not" in line), said[-1])
-        raise ConfigError(f"Prometheus does not take it: {message.removeprefix(f'{path}: ')}", file=path)
+        raise ConfigError(
+            f"Prometheus rejects this rule file: {message.removeprefix(f'{path}: ')}", file=path
+        )

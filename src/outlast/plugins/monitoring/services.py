@@ -1,4 +1,4 @@
-"""What watches a cluster from hosts of its lab: an exporter, Prometheus and Alertmanager, as services of its spec."""
+"""What watches a cluster from hosts of its lab: an exporter, Prometheus, Alertmanager and the dashboards."""
 
 from __future__ import annotations
 
@@ -7,12 +7,19 @@ from functools import partial
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceKind, ServiceSpec
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, UnavailableError
 from outlast.files import last_lines
 from outlast.history.history import JSON
 from outlast.hosts.base import Host
-from outlast.plugins.monitoring import alertmanager, exporter_service, postgres_exporter, prometheus
+from outlast.plugins.monitoring import (
+    alertmanager,
+    dashboard_service,
+    exporter_service,
+    postgres_exporter,
+    prometheus,
+)
 from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
+from outlast.plugins.monitoring.grafana import program as grafana
 from outlast.plugins.monitoring.jobs import jobs, receiver
 from outlast.systems import http
 from outlast.systems.base import Cluster, Role
@@ -39,7 +46,7 @@ class _HttpService(Service):
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs its programs, and one cluster that allows plaintext."""
         if spec.tls or spec.standby_cluster:
-            return f"monitoring does not work with {'tls=on' if spec.tls else 'a standby cluster'}"
+            return f"monitoring is not supported with {'tls=on' if spec.tls else 'a standby cluster'}"
         return missing(*self.programs, image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
@@ -49,7 +56,7 @@ class _HttpService(Service):
         await self.launch(cluster, host, running)
         try:
             await wait_for(
-                lambda: self._trouble(cluster, service), READY_TIMEOUT_S, f"{service.name} to answer"
+                lambda: self._trouble(cluster, service), READY_TIMEOUT_S, f"{service.name} to respond"
             )
         except ClusterError as error:
             log_end = last_lines(host.folder / next(iter(self.logs.values())))
@@ -69,8 +76,8 @@ class _HttpService(Service):
                 cluster.lab, (service.address, self.ports[""]), "GET", self.path, timeout_s=LOOK_TIMEOUT_S
             )
         except OSError as error:
-            return f"it does not answer ({error})"
-        return "" if answer.status == 200 else f"it says {answer.status}"
+            return f"it is unreachable ({error})"
+        return "" if answer.status == 200 else f"it returned HTTP {answer.status}"
 
 
 class ExporterService(_HttpService):
@@ -105,7 +112,7 @@ class ExporterService(_HttpService):
                 if target.startswith(f"{host.address}:"):
                     unmet = partial(_not_listening, cluster, target)
                     await wait_for(
-                        unmet, READY_TIMEOUT_S, f"{postgres_exporter.PROGRAM} to listen at {target}"
+                        unmet, READY_TIMEOUT_S, f"{postgres_exporter.PROGRAM} to listen on {target}"
                     )
 
 
@@ -114,7 +121,7 @@ async def _not_listening(cluster: Cluster, target: str) -> str:
     try:
         (await cluster.lab.dial(address, int(port), LOOK_TIMEOUT_S)).close()
     except OSError as error:
-        return f"it accepts no connection ({error})"
+        return f"it does not accept connections ({error})"
     return ""
 
 
@@ -157,17 +164,35 @@ class AlertmanagerService(_HttpService):
 
 
 class GrafanaService(_HttpService):
-    """Never started: there is no package of it to rest on. Its dashboards are written for a person's own."""
+    """The dashboards: Grafana where it is installed, and otherwise the built-in page."""
 
     kind = "grafana"
-    ports: Mapping[str, int] = {"": 3000}
-    processes: tuple[str, ...] = ()
-    logs: Mapping[str, str] = {}
-    path = "/"
+    ports: Mapping[str, int] = {"": grafana.PORT}
+    processes: tuple[str, ...] = (grafana.PROGRAM,)
+    logs: Mapping[str, str] = {"grafana": grafana.LOG}
+    path = "/api/health"
+    builds = (grafana.PROGRAM,)
 
-    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Say where the dashboards are."""
-        return "Grafana is not run here; its dashboards are: outlast dashboards FOLDER"
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Refuse a Grafana that the user specified and that would not run, or would have no data."""
+        if self.kind not in spec.bin:
+            return None
+        try:
+            grafana.find(spec)
+        except UnavailableError as error:
+            return f"{error.message}; {error.hint}"
+        reason = self.unavailable_reason(spec) or dashboard_service.prometheus_absence(spec)
+        return f"cannot use bin.{self.kind}: {reason}" if reason else None
+
+    async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
+        """Start Grafana or the built-in page."""
+        if self.kind not in running:
+            service = next(service for service in cluster.spec.services if service.name == host.name)
+            await dashboard_service.start(cluster, host, partial(self._trouble, cluster, service))
+
+    def page_line(self, cluster: Cluster, service: ServiceSpec, url: str) -> str:
+        """Add which of the two serves the dashboards."""
+        return f"dashboards: {url} ({dashboard_service.description(cluster.lab.hosts[service.name])})"
 
 
 def watcher(spec: ClusterSpec, kind: str) -> ServiceSpec | None:

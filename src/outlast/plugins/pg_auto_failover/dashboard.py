@@ -12,43 +12,59 @@ from outlast.plugins.monitoring.grafana.model import (
     TIMELINE,
     Dashboard,
     DashboardRow,
-    one,
+    PanelState,
+    state_labels,
+    timeline,
+)
+from outlast.plugins.pg_auto_failover.exporter import STATE_CODES, UNKNOWN
+
+_STABLE: Final = {
+    "primary": PanelState(STATE_CODES["primary"], "primary", "blue"),
+    "secondary": PanelState(STATE_CODES["secondary"], "secondary", "green"),
+    "wait_primary": PanelState(STATE_CODES["wait_primary"], "wait_primary", "purple"),
+    "single": PanelState(STATE_CODES["single"], "single", "purple"),
+}
+_STATES: Final = (
+    *(_STABLE.get(name, PanelState(code, name, "orange")) for name, code in STATE_CODES.items()),
+    PanelState(UNKNOWN, "unknown", "gray"),
 )
 
 BOARD: Final = Dashboard(
     "pg-auto-failover",
     "outlast-pg-auto-failover",
     "pg_auto_failover",
-    "The monitor's view: health and state of each node, and how far standbys are behind.",
+    "Node health, state and replication lag in a pg_auto_failover formation.",
     "pg_auto_failover",
     (
         DashboardRow("Summary", SUMMARY),
         DashboardRow(
-            "Monitor's view",
+            "Monitor",
             (
-                one(
+                timeline(
                     "Health",
-                    "1 good, 0 bad, -1 not known.",
+                    "The result of the monitor's health check for each node.",
                     "pg_auto_failover_node_state_health_code",
-                    kind="state-timeline",
+                    (
+                        PanelState(1, "healthy", "green"),
+                        PanelState(0, "unhealthy", "red"),
+                        PanelState(-1, "unknown", "gray"),
+                    ),
                 ),
-                one(
+                timeline(
                     "Reported state",
-                    "As a code: 0 draining, 1 wait_standby, 2 secondary, 3 primary, 4 single, …",
+                    "The state that each node reports to the monitor.",
                     "pg_auto_failover_node_state_reported_state_code",
-                    kind="state-timeline",
+                    _STATES,
                 ),
-                one(
-                    "State, by name",
-                    "State that each node reported.",
+                state_labels(
+                    "State history",
+                    "Each state that a node has been in, on its own row.",
                     "outlast_manager_state",
-                    "{{node}} {{state}}",
                 ),
-                one(
-                    "Keeper up",
-                    "1 while a node's keeper reports.",
+                timeline(
+                    "Keeper health",
+                    "Whether each node's keeper is reporting to the monitor.",
                     "outlast_manager_up",
-                    kind="state-timeline",
                 ),
             ),
         ),

@@ -4,40 +4,52 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.model import REPLAY_LAG, SUMMARY, Dashboard, DashboardRow, one
+from outlast.plugins.monitoring.grafana.model import (
+    REPLAY_LAG,
+    ROLE,
+    SUMMARY,
+    Dashboard,
+    DashboardRow,
+    one,
+    state_labels,
+    timeline,
+)
 
 BOARD: Final = Dashboard(
     "pgpool",
     "outlast-pgpool",
     "Pgpool-II",
-    "What Pgpool-II thinks of its backends, and what it sends to each.",
+    "Backend status and load balancing in Pgpool-II.",
     "pgpool",
     (
         DashboardRow("Summary", SUMMARY),
         DashboardRow(
             "Backends",
             (
-                one(
-                    "Backend up",
-                    "1 while Pgpool-II sends to it.",
+                timeline(
+                    "Backend status",
+                    "Whether Pgpool-II routes queries to each backend.",
                     "outlast_manager_up",
-                    kind="state-timeline",
+                ),
+                state_labels(
+                    "Reported state",
+                    "The status and role of each backend, as reported by Pgpool-II.",
+                    "outlast_manager_state",
                 ),
                 one(
-                    "Its word",
-                    "Status and role, as it says.",
-                    "outlast_manager_state",
-                    "{{node}} {{state}}",
+                    "Queries sent",
+                    "SELECT queries per second sent to each backend.",
+                    "rate(outlast_balancer_selects_total[10s])",
+                    unit="ops",
                 ),
-                one("Queries sent", "A second.", "rate(outlast_balancer_selects_total[10s])", unit="ops"),
-                one("Role", "1 while a node takes writes.", "outlast_node_writable", kind="state-timeline"),
+                ROLE,
             ),
         ),
         DashboardRow(
             "Servers",
             (
                 REPLAY_LAG,
-                one("Connections", "Client connections.", "outlast_node_connections"),
+                one("Connections", "Open client connections on each node.", "outlast_node_connections"),
             ),
         ),
     ),

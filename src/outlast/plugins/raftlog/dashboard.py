@@ -4,52 +4,64 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.model import Dashboard, DashboardRow, one
+from outlast.plugins.monitoring.grafana.model import (
+    LEADER_FOLLOWER,
+    QUORUM,
+    Dashboard,
+    DashboardRow,
+    Query,
+    one,
+    timeline,
+)
 
 BOARD: Final = Dashboard(
     "raft",
     "outlast-raft",
     "Raft",
-    "A Raft-replicated log: health, lag, elections, commits, snapshots, requests.",
+    "Health, elections, replication and snapshots of a raftlog cluster.",
     "raftlog",
     (
         DashboardRow(
             "Health",
             (
-                one(
-                    "Members up",
-                    "1 while a member answers.",
+                timeline(
+                    "Availability",
+                    "Whether each member responds to probes.",
                     "outlast_dcs_member_up",
-                    "{{member}}",
-                    kind="state-timeline",
+                    legend="{{member}}",
                 ),
-                one(
-                    "Leader", "1 on the leader.", "raft_is_leader", "node {{node_id}}", kind="state-timeline"
+                timeline(
+                    "Leader", "The role of each node.", "raft_is_leader", LEADER_FOLLOWER, "node {{node_id}}"
                 ),
-                one(
-                    "Peers connected",
-                    "1 while a node can send to its peer.",
+                timeline(
+                    "Peer connections",
+                    "Whether each node can send messages to its peers.",
                     "raft_peer_connected",
-                    "{{node_id}} to {{peer}}",
+                    legend="node {{node_id}} to {{peer}}",
                 ),
-                one("Quorum", "1 while reads are answered.", "outlast_dcs_quorum", "quorum"),
+                QUORUM,
             ),
         ),
         DashboardRow(
             "Elections",
             (
-                one("Term", "Each node's term.", "raft_current_term", "node {{node_id}}"),
-                one("Elections won", "By each node.", "raft_leader_elections_total", "node {{node_id}}"),
+                one("Term", "The current Raft term of each node.", "raft_current_term", "node {{node_id}}"),
                 one(
-                    "Votes asked for",
-                    "A second.",
+                    "Elections won",
+                    "Number of elections that each node has won.",
+                    "raft_leader_elections_total",
+                    "node {{node_id}}",
+                ),
+                one(
+                    "Vote requests",
+                    "Vote requests per second.",
                     "rate(raft_vote_requests_total[10s])",
                     "node {{node_id}}",
                     "ops",
                 ),
                 one(
                     "Heartbeats",
-                    "Sent a second.",
+                    "Heartbeats sent per second.",
                     "rate(raft_heartbeats_total[10s])",
                     "node {{node_id}}",
                     "ops",
@@ -59,32 +71,41 @@ BOARD: Final = Dashboard(
         DashboardRow(
             "Commit",
             (
-                one("Commit index", "Highest committed entry.", "raft_commit_index", "node {{node_id}}"),
                 one(
-                    "Commits", "Entries a second.", "rate(raft_commit_index[10s])", "node {{node_id}}", "ops"
+                    "Commit index",
+                    "Index of the highest committed entry.",
+                    "raft_commit_index",
+                    "node {{node_id}}",
                 ),
                 one(
-                    "Not yet applied",
-                    "Entries committed and not applied.",
+                    "Commits",
+                    "Entries committed per second.",
+                    "rate(raft_commit_index[10s])",
+                    "node {{node_id}}",
+                    "ops",
+                ),
+                one(
+                    "Apply lag",
+                    "Entries that are committed but not yet applied.",
                     "raft_commit_index - raft_applied_index",
                     "node {{node_id}}",
                 ),
                 one(
-                    "Lag of followers",
-                    "Entries a follower has yet to store.",
+                    "Follower lag",
+                    "Entries that each follower has not stored yet.",
                     "raft_peer_lag_entries",
                     "peer {{peer}}",
                 ),
                 one(
-                    "Time to write a batch",
-                    "Median and 99th percentile.",
+                    "Append latency",
+                    "The 99th percentile of the time to write a batch.",
                     "histogram_quantile(0.99, sum by (le, node_id) (rate(raft_append_seconds_bucket[10s])))",
                     "node {{node_id}} p99",
                     "s",
                 ),
                 one(
                     "Appends sent",
-                    "A second.",
+                    "AppendEntries requests per second.",
                     "rate(raft_append_entries_total[10s])",
                     "node {{node_id}}",
                     "ops",
@@ -94,20 +115,31 @@ BOARD: Final = Dashboard(
         DashboardRow(
             "Snapshots and log",
             (
-                one("Snapshots taken", "By each node.", "raft_snapshots_total", "node {{node_id}}"),
                 one(
-                    "Snapshots sent and fetched",
-                    "By each node.",
+                    "Snapshots taken",
+                    "Number of snapshots that each node has taken.",
+                    "raft_snapshots_total",
+                    "node {{node_id}}",
+                ),
+                one(
+                    "Snapshot transfers",
+                    "Number of snapshots that each node has sent or received.",
                     "raft_snapshots_sent_total + raft_snapshots_received_total",
                     "node {{node_id}}",
                 ),
                 one(
                     "Entries in the log",
-                    "Since the newest snapshot's truncation.",
+                    "Entries retained since the log was last truncated.",
                     "raft_log_entries",
                     "node {{node_id}}",
                 ),
-                one("Log on disk", "Bytes.", "raft_wal_bytes", "node {{node_id}}", "bytes"),
+                one(
+                    "Log size",
+                    "Size of the write-ahead log on disk.",
+                    "raft_wal_bytes",
+                    "node {{node_id}}",
+                    "bytes",
+                ),
             ),
         ),
         DashboardRow(
@@ -115,14 +147,24 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Records produced",
-                    "A second.",
+                    "Records produced per second.",
                     "rate(raftlog_produced_records_total[10s])",
                     "node {{node_id}}",
                     "ops",
                 ),
-                one("Fetches", "A second.", "rate(raftlog_fetches_total[10s])", "node {{node_id}}", "ops"),
+                one(
+                    "Fetches",
+                    "Fetch requests per second.",
+                    "rate(raftlog_fetches_total[10s])",
+                    "node {{node_id}}",
+                    "ops",
+                ),
             ),
         ),
     ),
     rank=60,
+    failovers=Query(
+        "(outlast_dcs_leader == 1) and (outlast_dcs_leader offset $__interval == 0)",
+        "{{member}} became leader",
+    ),
 )

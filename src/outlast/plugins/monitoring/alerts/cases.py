@@ -48,7 +48,7 @@ class AlertStage:
         """Heal everything. Raises ClusterError with what could not be."""
         _healed, failed = await journal.heal_all(self.cluster)
         if failed:
-            raise ClusterError(f"not healed: {'; '.join(failed)}")
+            raise ClusterError(f"cannot heal the faults: {'; '.join(failed)}")
 
     async def one(self, target: str) -> tuple[str, ...]:
         """Return what a symbolic target means now."""
@@ -93,7 +93,7 @@ class AlertCase:
 def _servers(stage: AlertStage) -> str:
     able = isinstance(stage.cluster, HasServers) and isinstance(stage.cluster, HasPrimary)
     if not able or len(stage.cluster.spec.nodes) < 2:
-        return f"{stage.cluster.spec.system} has no standbys here"
+        return f"this {stage.cluster.spec.system} cluster has no standbys"
     return ""
 
 
@@ -101,7 +101,7 @@ def _managed(stage: AlertStage) -> str:
     if lack := _servers(stage):
         return lack
     has = stage.manager(stage.cluster.spec.nodes[0].name) is not None
-    return "" if has else f"{stage.cluster.spec.system} has no manager that fails over"
+    return "" if has else f"{stage.cluster.spec.system} has no cluster manager with automatic failover"
 
 
 def _store(stage: AlertStage) -> str:
@@ -181,37 +181,37 @@ async def _leader(cluster: HasConsensus, old: str) -> str:
     async def missing() -> str:
         nonlocal leader
         leader = await cluster.dcs_leader()
-        return "" if leader is not None and leader != old else f"{leader or 'nobody'} leads"
+        return "" if leader is not None and leader != old else f"the leader is {leader or 'unknown'}"
 
-    await wait_for(missing, LEADER_TIMEOUT_S, "the store to elect")
+    await wait_for(missing, LEADER_TIMEOUT_S, "the consensus store to elect a new leader")
     assert leader is not None
     return leader
 
 
 CASES: Final[tuple[AlertCase, ...]] = (
     AlertCase(
-        "a standby receives WAL and does not replay it",
+        "a standby receives WAL but does not replay it",
         _replay_stops,
         ("ReplicationLagHigh",),
         ("FailoverNotReady",),
         _servers,
     ),
     AlertCase(
-        "a standby's server and manager are killed",
+        "PostgreSQL and the cluster manager are killed on a standby",
         _node_dies,
         ("NodeUnhealthy", "ReplicationSlotGrowing"),
         ("FailoverNotReady",),
         _servers,
     ),
     AlertCase(
-        "the managers of all standbys hang",
+        "the cluster manager hangs on every standby",
         _managers_hang,
         ("FailoverNotReady",),
         (),
         _managed,
     ),
     AlertCase(
-        "a standby is promoted while its manager hangs",
+        "a standby is promoted while its cluster manager hangs",
         _promoted_by_hand,
         ("MoreThanOnePrimary",),
         ("FailoverNotReady", "ReplicationSlotGrowing", "ReplicationLagHigh", "NodeUnhealthy"),
@@ -219,21 +219,21 @@ CASES: Final[tuple[AlertCase, ...]] = (
         lambda stage: stage.cluster.spec.system not in MENDS,
     ),
     AlertCase(
-        "the primary's host loses power, and nobody can take over",
+        "the primary's host loses power and no standby can take over",
         _primary_dies_for_good,
         ("NoPrimary",),
         ("NodeUnhealthy", "FailoverNotReady", "ReplicationSlotGrowing", "ReplicationLagHigh"),
         _servers,
     ),
     AlertCase(
-        "the consensus store's leader dies again and again",
+        "the consensus store's leader is killed repeatedly",
         _leaders_fall,
         ("RaftLeaderFlapping",),
         ("NoPrimary", "NodeUnhealthy", "FailoverNotReady", "DcsWithoutQuorum"),
         _store,
     ),
     AlertCase(
-        "more than half of the consensus store's members are killed",
+        "a majority of the consensus store's members are killed",
         _majority_dies,
         ("DcsWithoutQuorum",),
         ("NoPrimary", "NodeUnhealthy", "FailoverNotReady", "RaftLeaderFlapping"),

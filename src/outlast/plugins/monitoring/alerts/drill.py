@@ -172,8 +172,8 @@ def check_watched(cluster: Cluster) -> None:
         service = watcher(cluster.spec, kind)
         if service is None or service.name not in cluster.lab.hosts:
             raise UnavailableError(
-                f"the drill of alerts needs {kind} in the lab",
-                hint="outlast doctor says what is missing; a lab that is up needs --with monitoring",
+                f"the alerts drill requires the {kind} service in the lab",
+                hint="run outlast doctor to check for missing programs, and start the lab with --with monitoring",
             )
 
 
@@ -227,7 +227,7 @@ async def run_alert_drill(
             if isinstance(cluster, HasServers):
                 append = WorkloadSpec(name="append", clients=ClientsSpec(follow=4), rate_per_s=200.0)
                 feed.begin(await load.start((append,)), ())
-            say(f"nothing is broken for {quiet_s:g} s")
+            say(f"running without faults for {quiet_s:g} s to check for false alerts")
             start = now_ns()
             await asyncio.sleep(quiet_s)
             episodes.append(Episode(QUIET, (), (), start, 0, now_ns()))
@@ -254,7 +254,10 @@ def _why_not(case: AlertCase, stage: AlertStage, throwaway: bool) -> str:
     if why := case.needs(stage):
         return why
     if case.spoils(stage) and not throwaway:
-        return f"{stage.cluster.spec.system} never gets over it by itself: tried on a lab of the drill's own alone"
+        return (
+            f"{stage.cluster.spec.system} cannot recover from this fault automatically, so it is only tested without "
+            "--lab"
+        )
     return ""
 
 
@@ -304,7 +307,7 @@ async def _calm(cluster: Cluster, log: AlertLog, say: Callable[[str], None]) -> 
 
     if log.firing():
         say("waiting for the alerts to be resolved")
-    await wait_for(missing, CALM_TIMEOUT_S, f"{cluster.lab.name} to have no alert")
+    await wait_for(missing, CALM_TIMEOUT_S, f"all alerts in {cluster.lab.name} to resolve")
 
 
 async def _clear(stage: AlertStage, load: Load, folder: Path) -> None:

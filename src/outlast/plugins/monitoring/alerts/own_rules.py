@@ -177,7 +177,7 @@ class OwnRules:
     async def _described(self, selector: Selector, names: Sequence[str]) -> LackingSeries:
         if selector.name not in names:
             near = get_close_matches(selector.name, names, n=1, cutoff=0.7)
-            reason = "nobody exports it" + (f"; the nearest is {near[0]}" if near else "")
+            reason = "no target exports this metric" + (f"; the closest match is {near[0]}" if near else "")
             return LackingSeries(selector.text, reason)
         wanted = _MATCHER.findall(selector.text)
         series = await self._ask(f"/api/v1/series?match[]={quote(selector.name)}")
@@ -190,7 +190,9 @@ class OwnRules:
             f"{label} is {', '.join(value or 'not set' for value in values[:LABELS_SHOWN])}"
             for label, values in seen.items()
         )
-        return LackingSeries(selector.text, f"{selector.name} is exported, with no such labels: {has}")
+        return LackingSeries(
+            selector.text, f"{selector.name} is exported, but not with these label values: {has}"
+        )
 
     async def _has(self, selector: str) -> bool:
         range_s = int(seconds_between(self._start_ns, now_ns())) + 60
@@ -204,10 +206,14 @@ class OwnRules:
         try:
             answer = await http.request(self._cluster.lab, address, "GET", path, timeout_s=ASK_TIMEOUT_S)
         except OSError as error:
-            raise ClusterError(f"Prometheus does not answer: {error}", hint="outlast doctor --lab") from error
+            raise ClusterError(
+                f"cannot reach Prometheus: {error}", hint="run outlast doctor --lab NAME to find the cause"
+            ) from error
         data = answer.field("data")
         if answer.status != 200:
-            raise ClusterError(f"Prometheus refused {path}: {answer.status} {answer.field('error')}")
+            raise ClusterError(
+                f"Prometheus returned HTTP {answer.status} for {path}: {answer.field('error')}"
+            )
         items = data.get(field) if field is not None and isinstance(data, Mapping) else data
         return items if isinstance(items, list) else []
 
@@ -221,10 +227,10 @@ class OwnRules:
             has = any(
                 isinstance(group, Mapping) and str(group.get("name")).startswith("own-") for group in groups
             )
-            return "" if has is loaded else f"they are {'there' if has else 'not there'}"
+            return "" if has is loaded else f"the rules are {'still loaded' if has else 'not loaded yet'}"
 
         await wait_for(
-            unmet, LOAD_TIMEOUT_S, f"Prometheus to {'take' if loaded else 'drop'} {self._file.path}"
+            unmet, LOAD_TIMEOUT_S, f"Prometheus to {'load' if loaded else 'unload'} {self._file.path}"
         )
 
 
@@ -242,7 +248,7 @@ async def own_rules(
     rules = OwnRules(cluster, file)
     try:
         await rules.load()
-        say(f"{len(file.rules)} rules of {file.path} are evaluated")
+        say(f"loaded {len(file.rules)} rule{'' if len(file.rules) == 1 else 's'} from {file.path}")
         yield rules
     finally:
         with contextlib.suppress(ClusterError, HostError):  # the lab may have gone, and takes them with it

@@ -1,5 +1,4 @@
-"""The exporter's figures as Prometheus reads them. Names and labels are docs/monitoring.md's; B10's names stand as
-they are known from pg_auto_failover's and postgres_exporter's own."""
+"""The exporter's metrics. The pg_ names follow the conventions of pg_auto_failover and postgres_exporter."""
 
 from __future__ import annotations
 
@@ -20,20 +19,20 @@ from outlast.plugins.monitoring.exporter.state import LabSamples, NodeSamples
 Rows = Iterable[tuple[tuple[str, ...], float | None]]
 
 _COUNTERS: Final = (
-    ("inserts", "inserted", "rows inserted, all databases"),
-    ("updates", "updated", "rows updated, all databases"),
-    ("deletes", "deleted", "rows deleted, all databases"),
-    ("commits", "committed", "transactions committed, all databases"),
-    ("rollbacks", "rolled_back", "transactions rolled back, all databases"),
-    ("sequential_scans", "sequential_scans", "sequential scans of the application database's tables"),
-    ("rows_read", "rows_read", "rows that scans of the application database's tables brought"),
+    ("inserts", "inserted", "rows inserted in all databases"),
+    ("updates", "updated", "rows updated in all databases"),
+    ("deletes", "deleted", "rows deleted in all databases"),
+    ("commits", "committed", "transactions committed in all databases"),
+    ("rollbacks", "rolled_back", "transactions rolled back in all databases"),
+    ("sequential_scans", "sequential_scans", "sequential scans on tables in the application database"),
+    ("rows_read", "rows_read", "rows read by scans in the application database"),
 )
 _GAUGES: Final = (
-    ("timeline", "timeline", "timeline the server is on"),
-    ("lsn_bytes", "lsn", "position: written on a primary, replayed on a standby"),
-    ("connections", "connections", "client connections"),
-    ("connections_max", "connections_max", "client connections that the server allows"),
-    ("idle_in_transaction", "idle_in_transaction", "connections that hold a transaction open and do nothing"),
+    ("timeline", "timeline", "current timeline ID"),
+    ("lsn_bytes", "lsn", "WAL position (the write LSN on a primary, the replay LSN on a standby)"),
+    ("connections", "connections", "number of client connections"),
+    ("connections_max", "connections_max", "maximum number of client connections"),
+    ("idle_in_transaction", "idle_in_transaction", "number of connections that are idle in a transaction"),
 )
 
 
@@ -87,22 +86,22 @@ def _up(state: LabSamples) -> list[tuple[NodeSamples, NodeSample]]:
 def _nodes(state: LabSamples) -> Iterator[Metric]:
     node = ("node",)
     all_nodes = state.nodes.values()
-    yield _gauge("outlast_node_up", "1 when the server answered the newest look", node,
+    yield _gauge("outlast_node_up", "1 if the server responded to the last probe", node,
                  (((node.target.name,), node.is_up) for node in all_nodes))  # fmt: skip
-    yield _counter("outlast_node_outages", "times that the server stopped answering", node,
+    yield _counter("outlast_node_outages", "number of times the server became unreachable", node,
                    (((node.target.name,), node.downs) for node in all_nodes))  # fmt: skip
-    yield _gauge("outlast_node_look_seconds", "how long the newest look took", node,
+    yield _gauge("outlast_node_look_seconds", "duration of the last probe", node,
                  (((node.target.name,), node.took_s) for node in all_nodes))  # fmt: skip
     up = [(watched.target.name, sample) for watched, sample in _up(state)]
-    yield _gauge("outlast_node_writable", "1 when the server takes writes", node,
+    yield _gauge("outlast_node_writable", "1 if the server accepts writes", node,
                  (((name,), not sample.in_recovery) for name, sample in up))  # fmt: skip
-    yield _gauge("outlast_node_role", "1, by the role the server has now", ("node", "role"),
+    yield _gauge("outlast_node_role", "current role of the server, in the role label", ("node", "role"),
                  (((name, "standby" if sample.in_recovery else "primary"), 1) for name, sample in up))  # fmt: skip
     for name, field, about in _GAUGES:
         yield _gauge(f"outlast_node_{name}", about, node,
                      (((watched,), getattr(sample, field)) for watched, sample in up))  # fmt: skip
     kinds = (("read", "reading"), ("write", "writing"))
-    yield _gauge("outlast_node_active_queries", "queries at work, by what they do", ("node", "kind"),
+    yield _gauge("outlast_node_active_queries", "number of active queries, by kind (read or write)", ("node", "kind"),
                  (((name, kind), getattr(sample, field)) for name, sample in up for kind, field in kinds))  # fmt: skip
     for name, field, about in _COUNTERS:
         yield _counter(f"outlast_node_{name}", about, node,
@@ -112,23 +111,23 @@ def _nodes(state: LabSamples) -> Iterator[Metric]:
 def _replication(state: LabSamples) -> Iterator[Metric]:
     now = now_ns()
     lags = [(name, lag) for name in state.nodes if (lag := state.lag(name, now)) is not None]
-    about = "WAL of the newest primary that the standby has not replayed"
+    about = "replay lag behind the current primary, in bytes"
     yield _gauge("outlast_node_lag_bytes", about, ("node",), (((name,), lag.bytes) for name, lag in lags))
     yield _gauge("outlast_node_lag_seconds", "age of the oldest WAL that the standby has not replayed", ("node",),
                  (((name,), lag.seconds) for name, lag in lags))  # fmt: skip
     yield _gauge("pg_stat_replication_replay_lag_bytes", about, ("node", "application_name"),
                  (((name, name), lag.bytes) for name, lag in lags))  # fmt: skip
     rows = [(name, row) for name in state.nodes if (row := state.standby_row(name)) is not None]
-    yield _gauge("outlast_node_sync_state", "1, by how the primary counts the standby", ("node", "state"),
-                 (((name, row.sync), 1) for name, row in rows))  # fmt: skip
+    yield _gauge("outlast_node_sync_state", "sync_state of the standby in pg_stat_replication, in the state label",
+                 ("node", "state"), (((name, row.sync), 1) for name, row in rows))  # fmt: skip
     standbys = [(node.target.name, sample) for node, sample in _up(state) if sample.in_recovery]
-    yield _gauge("outlast_node_streaming", "1 when the standby receives WAL", ("node",),
+    yield _gauge("outlast_node_streaming", "1 if the standby is streaming WAL", ("node",),
                  (((name,), sample.is_streaming) for name, sample in standbys))  # fmt: skip
     slots = [(node.target.name, slot) for node, sample in _up(state) for slot in sample.slots]
     labels = ("node", "slot")
-    yield _gauge("outlast_slot_active", "1 while somebody reads from the slot", labels,
+    yield _gauge("outlast_slot_active", "1 if the replication slot is active", labels,
                  (((name, slot.name), slot.is_active) for name, slot in slots))  # fmt: skip
-    yield _gauge("outlast_slot_retained_bytes", "WAL that the slot keeps from being removed", labels,
+    yield _gauge("outlast_slot_retained_bytes", "WAL retained by the replication slot, in bytes", labels,
                  (((name, slot.name), slot.retained_bytes) for name, slot in slots))  # fmt: skip
 
 
@@ -137,32 +136,35 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
         return
     none: tuple[str, ...] = ()
     yield _gauge(
-        "outlast_writable_nodes", "nodes that take writes", none, [((), len(state.writable_nodes()))]
+        "outlast_writable_nodes",
+        "number of nodes that accept writes",
+        none,
+        [((), len(state.writable_nodes()))],
     )
-    yield _gauge("outlast_failover_ready_nodes", "standbys that could take over now", none,
+    yield _gauge("outlast_failover_ready_nodes", "number of standbys that are ready to be promoted", none,
                  [((), len(state.ready_for_failover()))])  # fmt: skip
-    yield _gauge("outlast_failover_candidates", "nodes that may ever become primary", none,
+    yield _gauge("outlast_failover_candidates", "number of nodes that are eligible to become primary", none,
                  [((), len(state.config.candidates))])  # fmt: skip
-    yield _counter("outlast_primary_changes", "times that another node began to take writes", none,
+    yield _counter("outlast_primary_changes", "number of times the primary has changed", none,
                    [((), state.changes)])  # fmt: skip
     if state.followed is None:
         return
     # These follow the writable node. While there is none they go on with what the last one said.
     followed = state.nodes[state.followed]
-    yield _gauge("outlast_writable_up", "1 while there is a node that takes writes", none,
+    yield _gauge("outlast_writable_up", "1 if the cluster has a primary", none,
                  [((), state.writable is not None)])  # fmt: skip
-    yield _gauge("outlast_writable_node_info", "1, by the node that takes writes, or took them last", ("node",),
+    yield _gauge("outlast_writable_node_info", "current or most recent primary, in the node label", ("node",),
                  [((state.followed,), 1)])  # fmt: skip
-    yield _gauge("outlast_writable_age_seconds", "age of the writable node's figures", none,
+    yield _gauge("outlast_writable_age_seconds", "time since the primary was last sampled", none,
                  [((), seconds_between(followed.sampled_ns, now_ns()))])  # fmt: skip
     sample = followed.sample
     assert sample is not None
-    for name, field, about in (*_GAUGES, ("active_reads", "reading", "queries that read, at work"),
-                               ("active_writes", "writing", "queries that write, at work")):  # fmt: skip
-        yield _gauge(f"outlast_writable_{name}", f"of the writable node: {about}", none,
+    for name, field, about in (*_GAUGES, ("active_reads", "reading", "number of active read queries"),
+                               ("active_writes", "writing", "number of active write queries")):  # fmt: skip
+        yield _gauge(f"outlast_writable_{name}", f"{about} (primary only)", none,
                      [((), getattr(sample, field))])  # fmt: skip
     for name, field, about in _COUNTERS:
-        yield _counter(f"outlast_writable_{name}", f"of the writable node: {about}", none,
+        yield _counter(f"outlast_writable_{name}", f"{about} (primary only)", none,
                        [((), getattr(sample, field))])  # fmt: skip
 
 
@@ -171,10 +173,10 @@ def _managers(state: LabSamples) -> Iterator[Metric]:
     if not said:
         return
     node = ("node",)
-    yield _gauge("outlast_manager_up", "1 while the node's manager works", node,
+    yield _gauge("outlast_manager_up", "1 if the cluster manager on the node is healthy", node,
                  (((name,), sample.is_up) for name, sample in said))  # fmt: skip
-    yield _gauge("outlast_manager_state", "1, by the manager's word for the node", ("node", "state"),
-                 (((name, sample.state), 1) for name, sample in said))  # fmt: skip
+    yield _gauge("outlast_manager_state", "node state reported by the cluster manager, in the state label",
+                 ("node", "state"), (((name, sample.state), 1) for name, sample in said))  # fmt: skip
     for metric in probes_of(state.config.system).metrics:
         rows = (((name,), getattr(sample, metric.field)) for name, sample in said)
         yield (_counter if metric.is_counter else _gauge)(metric.name, metric.about, node, rows)
@@ -186,47 +188,62 @@ def _store(state: LabSamples) -> Iterator[Metric]:
         return
     member = ("member",)
     yield _gauge(
-        "outlast_dcs_quorum", "1 while the consensus store answers reads", (), [((), store.has_quorum)]
+        "outlast_dcs_quorum",
+        "1 if the consensus store has quorum and serves reads",
+        (),
+        [((), store.has_quorum)],
     )
-    yield _gauge("outlast_dcs_member_up", "1 when the member answered the newest look", member,
+    yield _gauge("outlast_dcs_member_up", "1 if the member responded to the last probe", member,
                  (((name,), seen.is_up) for name, seen in store.members.items()))  # fmt: skip
-    yield _gauge("outlast_dcs_leader", "1 for the member that leads", member,
+    yield _gauge("outlast_dcs_leader", "1 if the member is the leader", member,
                  (((name,), seen.is_leader) for name, seen in store.members.items()))  # fmt: skip
-    yield _gauge("outlast_dcs_member_term", "term that the member is in", member,
+    yield _gauge("outlast_dcs_member_term", "current Raft term of the member", member,
                  (((name,), seen.term) for name, seen in store.members.items()))  # fmt: skip
-    yield _gauge("outlast_dcs_member_index", "newest entry of the member's log", member,
+    yield _gauge("outlast_dcs_member_index", "index of the last entry in the member's log", member,
                  (((name,), seen.index) for name, seen in store.members.items()))  # fmt: skip
     terms = [seen.term for seen in store.members.values() if seen.term is not None]
     yield _gauge(
-        "outlast_dcs_term", "newest term of the consensus store", (), [((), max(terms, default=None))]
+        "outlast_dcs_term", "highest Raft term in the consensus store", (), [((), max(terms, default=None))]
     )
 
 
 def _drill(state: LabSamples) -> Iterator[Metric]:
     live = state.live
-    yield _gauge("outlast_drill_running", "1 while a drill runs in the lab", (),
+    yield _gauge("outlast_drill_running", "1 if a drill is running in the lab", (),
                  [((), live is not None and live.is_running)])  # fmt: skip
     if live is None:
         return
-    yield _gauge("outlast_drill_info", "1, by the newest drill of the lab", ("drill", "run", "phase", "verdict"),
+    yield _gauge("outlast_drill_info", "name, run, phase and verdict of the latest drill, in the labels",
+                 ("drill", "run", "phase", "verdict"),
                  [((live.drill, live.run, live.phase, live.verdict or ""), 1)])  # fmt: skip
-    yield _gauge("outlast_drill_elapsed_seconds", "how long its load has run", (), [((), live.elapsed_s)])
+    yield _gauge(
+        "outlast_drill_elapsed_seconds", "time since the drill's workload started", (), [((), live.elapsed_s)]
+    )
     ops = (("ok", live.ok), ("fail", live.fail), ("info", live.info))
-    yield _counter("outlast_drill_operations", "its operations, by outcome", ("outcome",),
+    yield _counter("outlast_drill_operations", "number of workload operations, by outcome", ("outcome",),
                    (((name,), count) for name, count in ops))  # fmt: skip
     yield _gauge(
-        "outlast_drill_acks_per_second", "its operations acknowledged a second", (), [((), live.rate_per_s)]
+        "outlast_drill_acks_per_second",
+        "successful workload operations per second",
+        (),
+        [((), live.rate_per_s)],
     )
     yield _gauge(
-        "outlast_drill_open_operations", "its operations that wait for an answer", (), [((), live.open)]
+        "outlast_drill_open_operations", "number of workload operations in flight", (), [((), live.open)]
     )
     yield _gauge(
-        "outlast_drill_outage_seconds", "time since its newest acknowledgement", (), [((), live.outage_s)]
+        "outlast_drill_outage_seconds",
+        "duration of the current outage, as seen by the workload",
+        (),
+        [((), live.outage_s)],
     )
     yield _gauge(
-        "outlast_drill_longest_outage_seconds", "longest such time so far", (), [((), live.outage_worst_s)]
+        "outlast_drill_longest_outage_seconds",
+        "duration of the longest outage in the drill so far",
+        (),
+        [((), live.outage_worst_s)],
     )
     active = live.faults_active if live.is_running else ()
-    yield _gauge("outlast_drill_faults_active", "faults that are not healed yet", (), [((), len(active))])
-    yield _gauge("outlast_drill_fault_active", "1 for each of them", ("fault", "targets"),
+    yield _gauge("outlast_drill_faults_active", "number of active faults", (), [((), len(active))])
+    yield _gauge("outlast_drill_fault_active", "1 for each active fault", ("fault", "targets"),
                  {(fault.fault, ",".join(fault.targets)): 1.0 for fault in active}.items())  # fmt: skip

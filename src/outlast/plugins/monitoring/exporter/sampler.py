@@ -62,7 +62,7 @@ class Sampler:
             except (psycopg.Error, OSError, TimeoutError) as error:
                 node.downs += node.is_up
                 node.is_up = False
-                node.why = (str(error).strip().splitlines() or ["no answer in time"])[0][:WHY_CHARS_MAX]
+                node.why = (str(error).strip().splitlines() or ["timed out"])[0][:WHY_CHARS_MAX]
                 if connection is not None:
                     connection.pgconn.finish()  # without a word: nobody may be there to hear it
                     connection = None

@@ -13,6 +13,7 @@ from grafana_foundation_sdk.builders import dashboard as make
 from grafana_foundation_sdk.builders import prometheus, statetimeline, table, timeseries
 from grafana_foundation_sdk.builders import stat as stat_panel
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
+from grafana_foundation_sdk.models.common import BigValueTextMode
 from grafana_foundation_sdk.models.dashboard import DataSourceRef
 
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUERY, json_path
@@ -37,7 +38,7 @@ def grafana_json(dashboard: Dashboard) -> str:
         .description(dashboard.about)
         .tags(["outlast", dashboard.system])
         .refresh("5s")
-        .time("now-15m", "now")
+        .time("now-5m", "now")
         .timezone("utc")
         .with_variable(make.DatasourceVariable("datasource").label("Prometheus").type("prometheus"))
     )
@@ -48,7 +49,11 @@ def grafana_json(dashboard: Dashboard) -> str:
     document = json.loads(JSONEncoder(sort_keys=True).encode(builder.build()))
     for number, panel in enumerate(document["panels"], start=1):
         panel["id"] = number
-    document["annotations"] = {"list": [_faults()] if dashboard.faults else []}
+    drawn = [panel for panel in document["panels"] if panel["type"] != "row"]
+    for panel, source in zip(drawn, dashboard.panels(), strict=True):
+        if source.states:
+            panel["fieldConfig"]["defaults"] |= _state_colors(source)
+    document["annotations"] = {"list": [*([_faults()] if dashboard.faults else []), _failovers(dashboard)]}
     document["id"] = None
     return json.dumps(document, indent=1, sort_keys=True) + "\n"
 
@@ -56,10 +61,36 @@ def grafana_json(dashboard: Dashboard) -> str:
 def _panel(panel: DashboardPanel) -> Any:
     builder = _BUILDERS[panel.kind]().title(panel.title).description(panel.about).unit(panel.unit)
     builder = builder.datasource(SOURCE).span(panel.width).height(HEIGHTS[panel.kind])
+    if panel.shows_name:
+        builder = builder.text_mode(BigValueTextMode.NAME)
     for letter, query in zip("ABCDEF", panel.queries, strict=False):
         target = prometheus.Dataquery().expr(query.expr).ref_id(letter).datasource(SOURCE)
+        target = target.instant() if panel.kind == "stat" else target
         builder = builder.with_target(target.legend_format(query.legend) if query.legend else target)
     return builder
+
+
+def _state_colors(panel: DashboardPanel) -> dict[str, Any]:
+    options = {
+        str(state.value): {"text": state.text, "color": state.color, "index": index}
+        for index, state in enumerate(panel.states)
+    }
+    return {
+        "color": {"mode": "fixed", "fixedColor": "blue"},
+        "mappings": [{"type": "value", "options": options}],
+    }
+
+
+def _failovers(dashboard: Dashboard) -> dict[str, Any]:
+    return {
+        "datasource": {"type": "prometheus", "uid": "${datasource}"},
+        "enable": True,
+        "expr": dashboard.failovers.expr,
+        "iconColor": "red",
+        "name": "Failovers",
+        "step": "1s",
+        "titleFormat": dashboard.failovers.legend,
+    }
 
 
 def _faults() -> dict[str, Any]:
@@ -67,7 +98,7 @@ def _faults() -> dict[str, Any]:
         "datasource": {"type": "prometheus", "uid": "${datasource}"},
         "enable": True,
         "expr": FAULT_QUERY,
-        "iconColor": "red",
+        "iconColor": "orange",
         "name": "Faults",
         "step": "1s",
         "tagKeys": "fault,targets",

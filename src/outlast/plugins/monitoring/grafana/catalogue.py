@@ -21,5 +21,7 @@ FAULT_QUERY: Final = "outlast_drill_fault_active"
 def json_path(file: str) -> Path:
     """Return where a dashboard's JSON is: in the directory ``dashboards`` of the plugin that lists it."""
     if (owner := _LISTED.plugin_of(file)) is None:
-        raise UnavailableError(f"no plugin lists a dashboard called {file}", hint="outlast ls dashboards")
+        raise UnavailableError(
+            f"unknown dashboard {file}", hint="list the dashboards with: outlast ls dashboards"
+        )
     return Path(str(files(owner.package))) / "dashboards" / f"{file}.json"

@@ -9,6 +9,7 @@ from typing import Final
 from outlast.errors import UnavailableError
 from outlast.former_name import program_name
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, json_path
+from outlast.plugins.monitoring.prometheus import SCRAPE_S
 
 DASHBOARDS_FOLDER: Final = "dashboards"
 PROVISIONING_FOLDER: Final = "provisioning"
@@ -21,7 +22,7 @@ def dashboard_json(file: str) -> str:
     except OSError as error:
         raise UnavailableError(
             f"cannot read the dashboard {error.filename}: {error.strerror}",
-            hint="python -m outlast.plugins.monitoring.grafana.build writes it",
+            hint="generate it with: python -m outlast.plugins.monitoring.grafana.build",
         ) from error
 
 
@@ -37,6 +38,9 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
         "access": "proxy",
         "url": prometheus_url,
         "isDefault": True,
+        "jsonData": {
+            "timeInterval": f"{SCRAPE_S}s"
+        },  # or Grafana's smallest step is 15 s, longer than a failover
     }
     provider = {"name": name, "folder": name.title(), "type": "file", "options": {"path": place}}
     provisioning = {
@@ -71,6 +75,6 @@ def write_all(folder: Path, prometheus_url: str) -> list[Path]:
     except OSError as error:
         raise UnavailableError(
             f"cannot write {error.filename or folder}: {error.strerror}",
-            hint="choose a folder you may write to",
+            hint="choose a writable directory",
         ) from error
     return list(written)

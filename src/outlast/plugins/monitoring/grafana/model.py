@@ -17,8 +17,31 @@ class Query:
 
 
 @dataclass(frozen=True, slots=True)
+class PanelState:
+    """The name and colour of one of a panel's values."""
+
+    value: int
+    text: str
+    color: Literal["green", "red", "blue", "orange", "gray", "purple"]
+
+
+UP_DOWN: Final = (PanelState(1, "up", "green"), PanelState(0, "down", "red"))
+LEADER_FOLLOWER: Final = (PanelState(1, "leader", "blue"), PanelState(0, "follower", "gray"))
+
+PRIMARY_CHANGES: Final = Query(
+    "outlast_writable_node_info and on () "
+    "(outlast_primary_changes_total > outlast_primary_changes_total offset $__interval)",
+    "{{node}} became primary",
+)
+"""Has one point for each change of primary, whatever the step."""
+
+
+@dataclass(frozen=True, slots=True)
 class DashboardPanel:
-    """One panel. unit: Grafana's name for it. width: of 24 columns. sparse: on a healthy, idle cluster it is empty."""
+    """One panel. unit: Grafana's name for it. width: of 24 columns. sparse: on a healthy, idle cluster it is empty.
+
+    states: names for its values. shows_name: a stat that shows its series' name instead of the value.
+    """
 
     title: str
     about: str
@@ -27,6 +50,8 @@ class DashboardPanel:
     kind: Kind = "timeseries"
     width: int = 12
     sparse: bool = False
+    states: tuple[PanelState, ...] = ()
+    shows_name: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +71,7 @@ class Dashboard:
         system: The system whose cluster fills it.
         faults: Whether faults are shown as annotations.
         rank: Dashboards of a lower rank are listed first.
+        failovers: The annotation that marks failovers and switchovers, and its title.
     """
 
     file: str
@@ -56,6 +82,7 @@ class Dashboard:
     rows: tuple[DashboardRow, ...]
     faults: bool = True
     rank: int = 100
+    failovers: Query = PRIMARY_CHANGES
 
     def panels(self) -> tuple[DashboardPanel, ...]:
         """Return all panels in order."""
@@ -70,35 +97,59 @@ def one(
 
 
 def stat(title: str, about: str, expr: str, unit: str = "short", legend: str = "") -> DashboardPanel:
-    """Return a small panel that shows the newest value."""
-    return DashboardPanel(title, about, (Query(expr, legend),), unit, "stat", 4)
+    """Return a small panel that shows the newest value, or with a legend the name of the newest series."""
+    return DashboardPanel(title, about, (Query(expr, legend),), unit, "stat", 4, shows_name=bool(legend))
+
+
+def timeline(
+    title: str, about: str, expr: str, states: tuple[PanelState, ...] = UP_DOWN, legend: str = "{{node}}"
+) -> DashboardPanel:
+    """Return a panel with one bar for each series, coloured by its state."""
+    return DashboardPanel(title, about, (Query(expr, legend),), kind="state-timeline", states=states)
+
+
+def state_labels(title: str, about: str, expr: str) -> DashboardPanel:
+    """Return a timeline of a metric that has each node's state in a label."""
+    return timeline(title, about, expr, (PanelState(1, "in this state", "blue"),), "{{node}}: {{state}}")
 
 
 SUMMARY: Final = (
-    stat("Writable nodes", "How many nodes take writes: one, as it should be.", "outlast_writable_nodes"),
-    stat(
-        "Primary",
-        "The node that takes writes, or took them last.",
-        "outlast_writable_node_info",
-        legend="{{node}}",
-    ),
-    stat("Nodes up", "Servers that answered the newest look.", "sum(outlast_node_up)"),
-    stat("Ready to take over", "Standbys that could be promoted now.", "outlast_failover_ready_nodes"),
-    stat("Primary changes", "Times that another node began to take writes.", "outlast_primary_changes_total"),
-    stat("Alerts", "Alerts that fire now.", 'count(ALERTS{alertstate="firing"}) or vector(0)'),
+    stat("Writable nodes", "Should be exactly 1.", "outlast_writable_nodes"),
+    stat("Primary", "The current or most recent primary.", "outlast_writable_node_info", legend="{{node}}"),
+    stat("Nodes up", "Servers that responded to the last probe.", "sum(outlast_node_up)"),
+    stat("Ready for failover", "Standbys that can be promoted now.", "outlast_failover_ready_nodes"),
+    stat("Primary changes", "Failovers and switchovers so far.", "outlast_primary_changes_total"),
+    stat("Alerts", "Alerts that are firing now.", 'count(ALERTS{alertstate="firing"}) or vector(0)'),
 )
 """The row that every dashboard of PostgreSQL begins with."""
 
-TIMELINE: Final = one("Timeline", "Timeline each server is on.", "outlast_node_timeline")
+NODE_UP: Final = timeline("Availability", "Whether each server responds to probes.", "outlast_node_up")
+ROLE: Final = timeline(
+    "Role",
+    "The role of each node. A gap means that the node was unreachable.",
+    "outlast_node_writable",
+    (PanelState(1, "primary", "blue"), PanelState(0, "standby", "gray")),
+)
+QUORUM: Final = timeline(
+    "Quorum",
+    "Whether a majority of the members is available to serve reads.",
+    "outlast_dcs_quorum",
+    (PanelState(1, "quorum", "green"), PanelState(0, "no quorum", "red")),
+    "consensus store",
+)
+TIMELINE: Final = one("Timeline", "The timeline ID of each server.", "outlast_node_timeline")
 REPLAY_LAG: Final = one(
-    "Replay lag", "WAL not yet replayed.", "pg_stat_replication_replay_lag_bytes", unit="bytes"
+    "Replay lag (bytes)",
+    "WAL that each standby has not replayed yet.",
+    "pg_stat_replication_replay_lag_bytes",
+    unit="bytes",
 )
 REPLAY_LAG_AGE: Final = one(
-    "Replay lag, age", "Age of the oldest WAL not yet replayed.", "outlast_node_lag_seconds", unit="s"
+    "Replay lag (time)",
+    "Age of the oldest WAL that has not been replayed.",
+    "outlast_node_lag_seconds",
+    unit="s",
 )
-SYNC_STATE: Final = one(
-    "Synchronous state",
-    "How the primary counts each standby.",
-    "outlast_node_sync_state",
-    "{{node}} {{state}}",
+SYNC_STATE: Final = state_labels(
+    "Synchronous state", "The sync_state of each standby in pg_stat_replication.", "outlast_node_sync_state"
 )

@@ -1,5 +1,5 @@
-# Alerts on what the exporter shows. Their names, causes and delays are in docs/monitoring.md; alerts_test.yml holds
-# what each must and must not fire on. Looks are a second apart, so `for` says for how many looks it must hold.
+# Alerting rules for the metrics of Outlast's exporter. They are described in docs/guides/monitoring.md and tested in
+# alerts_test.yml. The scrape interval is 1 s, so `for: 3s` covers about three samples.
 groups:
   - name: outlast
     rules:
@@ -8,29 +8,29 @@ groups:
         for: 2s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} has not replayed what the primary wrote a while ago"
-          action: "see whether its replay is paused or its receiver cut off: outlast logs {{ $labels.node }}"
+          summary: "{{ $labels.node }} is lagging behind the primary"
+          action: "check whether WAL replay is paused or the WAL receiver is disconnected: outlast logs {{ $labels.node }}"
       - alert: NodeUnhealthy
         expr: outlast_node_up == 0
         for: 3s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.node }} does not answer"
-          action: "see whether its host is on and its server runs: outlast status"
+          summary: "{{ $labels.node }} is unreachable"
+          action: "check that the host is powered on and PostgreSQL is running: outlast status"
       - alert: NoPrimary
         expr: outlast_writable_nodes == 0
         for: 5s
         labels: {severity: critical}
         annotations:
-          summary: "no node takes writes"
-          action: "if this lasts longer than a failover does, look at the manager and its store: outlast status"
+          summary: "the cluster has no primary"
+          action: "if this lasts longer than a normal failover, check the cluster manager and the consensus store: outlast status"
       - alert: MoreThanOnePrimary
         expr: outlast_writable_nodes > 1
         for: 2s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} nodes take writes at the same time"
-          action: "stop all but the one on the newest timeline; what the others took since is lost"
+          summary: "{{ $value }} nodes are accepting writes at the same time (split brain)"
+          action: "stop every primary except the one on the newest timeline; writes that the others accepted after the split will be lost"
       - alert: FailoverNotReady
         expr: >-
           outlast_failover_ready_nodes == 0 and on () outlast_writable_nodes > 0
@@ -38,8 +38,8 @@ groups:
         for: 5s
         labels: {severity: warning}
         annotations:
-          summary: "no standby could take over now"
-          action: "see what keeps each from it: outlast doctor"
+          summary: "no standby is ready for failover"
+          action: "find out why each standby cannot be promoted: outlast doctor"
       - alert: ReplicationSlotGrowing
         expr: >-
           ((outlast_slot_active == 0 and delta(outlast_slot_retained_bytes[6s]) > 0)
@@ -47,18 +47,18 @@ groups:
         for: 5s
         labels: {severity: warning}
         annotations:
-          summary: "the slot {{ $labels.slot }} on {{ $labels.node }} keeps ever more WAL"
-          action: "bring its reader back, or drop the slot before the disk is full"
+          summary: "replication slot {{ $labels.slot }} on {{ $labels.node }} is retaining a growing amount of WAL"
+          action: "reconnect the slot's consumer, or drop the slot before the disk fills up"
       - alert: DcsWithoutQuorum
         expr: outlast_dcs_quorum == 0
         for: 3s
         labels: {severity: critical}
         annotations:
-          summary: "the consensus store does not answer: no failover can happen"
-          action: "bring back members until more than half of them answer"
+          summary: "the consensus store has no quorum, so failover is not possible"
+          action: "restart the failed members until a majority is reachable"
       - alert: RaftLeaderFlapping
         expr: changes(outlast_dcs_term[60s]) >= 3
         labels: {severity: warning}
         annotations:
-          summary: "the consensus store has elected leaders again and again within a minute"
-          action: "look for a slow disk or network among its members"
+          summary: "the consensus store has had at least three elections in the last minute"
+          action: "check the members for slow disks or network latency"

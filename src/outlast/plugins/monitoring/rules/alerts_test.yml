@@ -1,4 +1,4 @@
-# Unit tests of alerts.yml, for `promtool test rules`: each alert fires on its cause, and stays quiet on what is near it.
+# Unit tests of alerts.yml, for `promtool test rules`: each alert fires on its cause, and not on similar harmless conditions.
 rule_files: [alerts.yml]
 evaluation_interval: 1s
 tests:
@@ -48,12 +48,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: b}
             exp_annotations: &lag_b
-              summary: "b has not replayed what the primary wrote a while ago"
-              action: "see whether its replay is paused or its receiver cut off: outlast logs b"
+              summary: "b is lagging behind the primary"
+              action: "check whether WAL replay is paused or the WAL receiver is disconnected: outlast logs b"
           - exp_labels: {severity: warning, node: c}
             exp_annotations:
-              summary: "c has not replayed what the primary wrote a while ago"
-              action: "see whether its replay is paused or its receiver cut off: outlast logs c"
+              summary: "c is lagging behind the primary"
+              action: "check whether WAL replay is paused or the WAL receiver is disconnected: outlast logs c"
 
   - name: a standby that is away is unhealthy, and not also late
     interval: 1s
@@ -69,10 +69,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, node: b}
             exp_annotations:
-              summary: "b does not answer"
-              action: "see whether its host is on and its server runs: outlast status"
+              summary: "b is unreachable"
+              action: "check that the host is powered on and PostgreSQL is running: outlast status"
 
-  - name: no node takes writes for longer than a switchover lasts
+  - name: the cluster has no primary for longer than a switchover lasts
     interval: 1s
     input_series:
       - {series: 'outlast_writable_nodes', values: "1x10 0x20 1x20"}
@@ -84,8 +84,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "no node takes writes"
-              action: "if this lasts longer than a failover does, look at the manager and its store: outlast status"
+              summary: "the cluster has no primary"
+              action: "if this lasts longer than a normal failover, check the cluster manager and the consensus store: outlast status"
 
   - name: two nodes take writes
     interval: 1s
@@ -99,8 +99,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "2 nodes take writes at the same time"
-              action: "stop all but the one on the newest timeline; what the others took since is lost"
+              summary: "2 nodes are accepting writes at the same time (split brain)"
+              action: "stop every primary except the one on the newest timeline; writes that the others accepted after the split will be lost"
 
   - name: no standby could take over; a cluster of one has none to lose
     interval: 1s
@@ -116,8 +116,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: "no standby could take over now"
-              action: "see what keeps each from it: outlast doctor"
+              summary: "no standby is ready for failover"
+              action: "find out why each standby cannot be promoted: outlast doctor"
 
   - name: while there is no primary, that is the alert, and not that nobody could take over
     interval: 1s
@@ -146,8 +146,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: a, slot: gone}
             exp_annotations:
-              summary: "the slot gone on a keeps ever more WAL"
-              action: "bring its reader back, or drop the slot before the disk is full"
+              summary: "replication slot gone on a is retaining a growing amount of WAL"
+              action: "reconnect the slot's consumer, or drop the slot before the disk fills up"
 
   - name: the consensus store lost its majority
     interval: 1s
@@ -160,8 +160,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "the consensus store does not answer: no failover can happen"
-              action: "bring back members until more than half of them answer"
+              summary: "the consensus store has no quorum, so failover is not possible"
+              action: "restart the failed members until a majority is reachable"
 
   - name: three elections within a minute flap; three within ten minutes do not
     interval: 1s
@@ -174,8 +174,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: &flapping
-              summary: "the consensus store has elected leaders again and again within a minute"
-              action: "look for a slow disk or network among its members"
+              summary: "the consensus store has had at least three elections in the last minute"
+              action: "check the members for slow disks or network latency"
   - name: rare elections are ordinary
     interval: 1s
     input_series:

@@ -1,12 +1,12 @@
-# What Debian's postgres_exporter is asked for on every node. A namespace of its own for each query: naming one of the
-# exporter's own would replace what it has.
+# Custom queries that postgres_exporter runs on every node. Each has its own namespace, because reusing a built-in
+# namespace would replace the built-in metrics.
 outlast_pg_stat_database:
   query: >-
     SELECT datname, numbackends, xact_commit, xact_rollback, blks_read, blks_hit, deadlocks, temp_bytes
     FROM pg_stat_database WHERE datname IS NOT NULL
   metrics:
     - datname: {usage: LABEL, description: database}
-    - numbackends: {usage: GAUGE, description: backends connected}
+    - numbackends: {usage: GAUGE, description: number of connected backends}
     - xact_commit: {usage: COUNTER, description: transactions committed}
     - xact_rollback: {usage: COUNTER, description: transactions rolled back}
     - blks_read: {usage: COUNTER, description: blocks read from disk}
@@ -27,6 +27,6 @@ outlast_pg_server:
                                                   AND pid <> pg_backend_pid())), 0)::float8
              AS oldest_transaction_seconds
   metrics:
-    - uptime_seconds: {usage: GAUGE, description: since the server started}
-    - in_recovery: {usage: GAUGE, description: 1 on a standby}
+    - uptime_seconds: {usage: GAUGE, description: time since the server started}
+    - in_recovery: {usage: GAUGE, description: 1 if the server is a standby}
     - oldest_transaction_seconds: {usage: GAUGE, description: age of the oldest open transaction}

@@ -4,41 +4,46 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.model import Dashboard, DashboardRow, one
+from outlast.plugins.monitoring.grafana.model import (
+    Dashboard,
+    DashboardRow,
+    one,
+    timeline,
+)
 
 BOARD: Final = Dashboard(
     "balancer",
     "outlast-balancer",
     "Balancer",
-    "What a balancer thinks of each server, and what it sends where.",
+    "HAProxy health checks, sessions and traffic for each server.",
     "haproxy",
     (
         DashboardRow(
             "Servers",
             (
-                one(
-                    "Server up",
-                    "1 while the balancer sends to a server.",
+                timeline(
+                    "Server status",
+                    "Whether HAProxy routes connections to each server.",
                     'haproxy_server_status{state="UP"}',
+                    (PanelState(1, "routed", "green"), PanelState(0, "not routed", "gray")),
                     "{{proxy}} {{server}}",
-                    kind="state-timeline",
                 ),
                 one(
                     "Sessions",
-                    "Sessions open now.",
+                    "Open sessions on each server.",
                     "haproxy_server_current_sessions",
                     "{{proxy}} {{server}}",
                 ),
                 one(
                     "New sessions",
-                    "A second.",
+                    "Sessions opened per second.",
                     "rate(haproxy_server_sessions_total[10s])",
                     "{{proxy}} {{server}}",
                     "cps",
                 ),
                 one(
                     "Failed checks",
-                    "Health checks that failed, a second.",
+                    "Failed health checks per second.",
                     "rate(haproxy_server_check_failures_total[10s])",
                     "{{proxy}} {{server}}",
                     "cps",
@@ -50,26 +55,31 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Bytes to clients",
-                    "A second.",
+                    "Bytes sent to clients per second.",
                     "rate(haproxy_server_bytes_out_total[10s])",
                     "{{proxy}} {{server}}",
                     "Bps",
                 ),
                 one(
                     "Bytes to servers",
-                    "A second.",
+                    "Bytes sent to servers per second.",
                     "rate(haproxy_server_bytes_in_total[10s])",
                     "{{proxy}} {{server}}",
                     "Bps",
                 ),
                 one(
                     "Connection errors",
-                    "A second.",
+                    "Failed connection attempts per second.",
                     "rate(haproxy_server_connection_errors_total[10s])",
                     "{{proxy}} {{server}}",
                     "cps",
                 ),
-                one("Writable nodes", "How many nodes take writes.", "outlast_writable_nodes", "writable"),
+                one(
+                    "Writable nodes",
+                    "Number of nodes that accept writes.",
+                    "outlast_writable_nodes",
+                    "writable",
+                ),
             ),
         ),
     ),

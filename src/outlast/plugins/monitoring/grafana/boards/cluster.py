@@ -5,33 +5,40 @@ from __future__ import annotations
 from typing import Final
 
 from outlast.plugins.monitoring.grafana.model import (
+    LEADER_FOLLOWER,
+    NODE_UP,
+    QUORUM,
     REPLAY_LAG,
     REPLAY_LAG_AGE,
+    ROLE,
     SUMMARY,
     SYNC_STATE,
     TIMELINE,
     Dashboard,
     DashboardRow,
+    PanelState,
     one,
+    state_labels,
+    timeline,
 )
 
 BOARD: Final = Dashboard(
     "cluster",
     "outlast-cluster",
     "PostgreSQL HA Cluster Dashboard",
-    "Who leads, who follows and how far behind, and what keeps a failover from happening.",
+    "Node roles, replication lag and failover readiness.",
     "patroni",
     (
         DashboardRow("Summary", SUMMARY),
         DashboardRow(
             "Nodes",
             (
-                one("Up", "1 while a server answers.", "outlast_node_up", kind="state-timeline"),
-                one("Role", "1 while a node takes writes.", "outlast_node_writable", kind="state-timeline"),
+                NODE_UP,
+                ROLE,
                 TIMELINE,
                 one(
-                    "Position",
-                    "WAL written on the primary, replayed on standbys.",
+                    "WAL position",
+                    "The write LSN on the primary and the replay LSN on standbys.",
                     "outlast_node_lsn_bytes",
                     unit="bytes",
                 ),
@@ -43,63 +50,78 @@ BOARD: Final = Dashboard(
                 REPLAY_LAG,
                 REPLAY_LAG_AGE,
                 SYNC_STATE,
-                one(
+                timeline(
                     "Streaming",
-                    "1 while a standby receives WAL.",
+                    "Whether each standby is receiving WAL.",
                     "outlast_node_streaming",
-                    kind="state-timeline",
+                    (PanelState(1, "streaming", "green"), PanelState(0, "not streaming", "red")),
                 ),
                 one(
-                    "WAL kept by slots",
-                    "What each slot keeps from being removed.",
+                    "WAL retained by slots",
+                    "WAL that cannot be removed because a replication slot needs it.",
                     "outlast_slot_retained_bytes",
-                    "{{node}} {{slot}}",
+                    "{{slot}} on {{node}}",
                     "bytes",
                 ),
-                one(
-                    "Slots in use",
-                    "1 while somebody reads from a slot.",
+                timeline(
+                    "Replication slots",
+                    "Whether a consumer is connected to each slot.",
                     "outlast_slot_active",
-                    "{{node}} {{slot}}",
+                    (PanelState(1, "active", "green"), PanelState(0, "inactive", "gray")),
+                    "{{slot}} on {{node}}",
                 ),
             ),
         ),
         DashboardRow(
-            "Manager and consensus store",
+            "Cluster manager and consensus store",
             (
-                one(
-                    "Manager up",
-                    "1 while a node's manager works.",
+                timeline(
+                    "Cluster manager health",
+                    "Whether the cluster manager on each node is healthy.",
                     "outlast_manager_up",
-                    kind="state-timeline",
                 ),
-                one(
-                    "Manager's word",
-                    "State that the manager gives each node.",
+                state_labels(
+                    "Node state",
+                    "The state of each node, as reported by the cluster manager.",
                     "outlast_manager_state",
-                    "{{node}} {{state}}",
                 ),
-                one("Store members", "1 while a member answers.", "outlast_dcs_member_up", "{{member}}"),
-                one("Store leader", "1 for the member that leads.", "outlast_dcs_leader", "{{member}}"),
-                one("Term", "Newest term: every election begins one.", "outlast_dcs_term", "term"),
-                one("Quorum", "1 while the store answers reads.", "outlast_dcs_quorum", "quorum"),
+                timeline(
+                    "Consensus store members",
+                    "Whether each member responds to probes.",
+                    "outlast_dcs_member_up",
+                    legend="{{member}}",
+                ),
+                timeline(
+                    "Consensus store leader",
+                    "The role of each member.",
+                    "outlast_dcs_leader",
+                    LEADER_FOLLOWER,
+                    "{{member}}",
+                ),
+                one("Raft term", "The term increases with every election.", "outlast_dcs_term", "term"),
+                QUORUM,
             ),
         ),
         DashboardRow(
             "Load",
             (
-                one("Transactions", "Commits a second.", "rate(outlast_node_commits_total[10s])", unit="ops"),
+                one(
+                    "Transactions",
+                    "Commits per second on each node.",
+                    "rate(outlast_node_commits_total[10s])",
+                    unit="ops",
+                ),
                 one(
                     "Rows inserted",
-                    "A second, on the writable node.",
+                    "Rows inserted per second on the primary.",
                     "rate(outlast_writable_inserts_total[10s])",
-                    "writable node",
+                    "primary",
                     "ops",
                 ),
-                one("Connections", "Client connections.", "outlast_node_connections"),
+                one("Connections", "Open client connections on each node.", "outlast_node_connections"),
                 one(
-                    "Time to look",
-                    "How long the exporter's newest look took.",
+                    "Probe latency",
+                    "Duration of the exporter's last query to each server.",
                     "outlast_node_look_seconds",
                     unit="s",
                 ),

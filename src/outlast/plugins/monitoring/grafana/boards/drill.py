@@ -4,66 +4,90 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.model import REPLAY_LAG, Dashboard, DashboardRow, one, stat
+from outlast.plugins.monitoring.grafana.model import (
+    NODE_UP,
+    REPLAY_LAG,
+    ROLE,
+    Dashboard,
+    DashboardRow,
+    PanelState,
+    one,
+    stat,
+)
 
 BOARD: Final = Dashboard(
     "drill",
     "outlast-drill",
     "Drill",
-    "A running drill: what its clients get while faults come and go.",
+    "Throughput, errors and downtime that clients see during a drill.",
     "patroni",
     (
         DashboardRow(
-            "Now",
+            "Summary",
             (
-                stat("Running", "1 while a drill runs.", "outlast_drill_running"),
+                one(
+                    "Status",
+                    "Whether a drill is running.",
+                    "outlast_drill_running",
+                    "",
+                    kind="stat",
+                    width=4,
+                    states=(PanelState(1, "running", "green"), PanelState(0, "idle", "gray")),
+                ),
                 stat(
                     "Drill",
-                    "The newest drill of the lab.",
+                    "The latest drill in this lab.",
                     "outlast_drill_info",
-                    legend="{{drill}} {{phase}} {{verdict}}",
+                    legend="{{drill}} {{verdict}}",
                 ),
-                stat("Load for", "How long its load has run.", "outlast_drill_elapsed_seconds", "s"),
-                stat("Faults active", "Not healed yet.", "outlast_drill_faults_active"),
-                stat("Longest outage", "So far.", "outlast_drill_longest_outage_seconds", "s"),
-                stat("Waiting", "Operations without an answer yet.", "outlast_drill_open_operations"),
+                stat("Elapsed time", "How long the workload has run.", "outlast_drill_elapsed_seconds", "s"),
+                stat("Active faults", "Faults that have not been healed.", "outlast_drill_faults_active"),
+                stat(
+                    "Longest downtime",
+                    "The longest outage so far (RTO).",
+                    "outlast_drill_longest_outage_seconds",
+                    "s",
+                ),
+                stat("In flight", "Operations awaiting a response.", "outlast_drill_open_operations"),
             ),
         ),
         DashboardRow(
             "Clients",
             (
                 one(
-                    "Acknowledged",
-                    "Operations a second.",
+                    "Throughput",
+                    "Successful operations per second.",
                     "outlast_drill_acks_per_second",
-                    "acks",
+                    "successful operations",
                     "ops",
                     width=24,
                 ),
                 one(
-                    "Time since the newest acknowledgement",
-                    "Grows during an outage.",
+                    "Current downtime",
+                    "How long the workload has been waiting for a successful operation.",
                     "outlast_drill_outage_seconds",
-                    "since the newest ack",
+                    "downtime",
                     "s",
                 ),
                 one(
-                    "Operations, by outcome",
-                    "A second.",
+                    "Operations by outcome",
+                    "Operations per second that succeeded (ok), failed (fail) or have an unknown outcome (info).",
                     "rate(outlast_drill_operations_total[5s])",
                     "{{outcome}}",
                     "ops",
                 ),
                 one(
                     "Faults",
-                    "1 for each that is not healed yet.",
+                    "When each of the drill's faults was active.",
                     "outlast_drill_fault_active",
-                    "{{fault}} {{targets}}",
+                    "{{fault}} on {{targets}}",
+                    kind="state-timeline",
                     sparse=True,
+                    states=(PanelState(1, "active", "orange"),),
                 ),
                 one(
-                    "Errors",
-                    "Share of operations that did not succeed.",
+                    "Error rate",
+                    "Percentage of operations that did not succeed.",
                     'sum(rate(outlast_drill_operations_total{outcome!="ok"}[5s]))'
                     " / clamp_min(sum(rate(outlast_drill_operations_total[5s])), 1)",
                     "errors",
@@ -75,11 +99,11 @@ BOARD: Final = Dashboard(
             "Cluster",
             (
                 REPLAY_LAG,
-                one("Role", "1 while a node takes writes.", "outlast_node_writable", kind="state-timeline"),
-                one("Up", "1 while a server answers.", "outlast_node_up", kind="state-timeline"),
+                ROLE,
+                NODE_UP,
                 one(
-                    "Latency of a look",
-                    "Round trip of a query to each server.",
+                    "Probe latency",
+                    "Duration of the exporter's last query to each server.",
                     "outlast_node_look_seconds",
                     unit="s",
                 ),

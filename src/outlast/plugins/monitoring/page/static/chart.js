@@ -14,7 +14,7 @@ export const bytes = (value) => scaled(value, [[" TB", 1e12], [" GB", 1e9], [" M
 export const seconds = (value) => (value === 0 ? "0 s" : Math.abs(value) >= 1000 ? `${count(value)} s` : scaled(Number(value.toFixed(6)), [[" s", 1], [" ms", 1e-3]]));
 export const clock = (at) => new Date(at).toLocaleTimeString("en-GB");
 
-function svg(name, attributes, text) {
+export function svg(name, attributes, text) {
   const element = document.createElementNS("http://www.w3.org/2000/svg", name);
   for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value);
   if (text !== undefined) element.textContent = text;
@@ -57,6 +57,21 @@ function linePath(points, x, y, gap) {
   return path;
 }
 
+// What every chart has. x: time → position. under: the time axis and the bands. over: the marks.
+export function backdrop({ from, to, bands = [], marks = [] }, { left, right, floor }) {
+  const x = (at) => left + ((Math.min(to, Math.max(from, at)) - from) / (to - from)) * (right - left);
+  const titled = (element, label) => { element.append(svg("title", {}, label)); return element; };
+  const under = bands.filter((band) => band.to >= from && band.from <= to).map((band) => titled(svg("rect", { class: "band", x: x(band.from), y: TOP, width: Math.max(2, x(band.to) - x(band.from)), height: floor - TOP }), band.label));
+  under.push(svg("line", { class: "axis", x1: left, x2: right, y1: floor, y2: floor }));
+  for (const [at, label] of timeTicks(from, to, right - left)) {
+    const half = (label.length * CHAR_PX) / 2;
+    under.push(svg("line", { class: "axis", x1: x(at), x2: x(at), y1: floor, y2: floor + 4 }));
+    if (x(at) >= half && x(at) + half <= right + RIGHT) under.push(svg("text", { class: "time", x: x(at), y: floor + BOTTOM - 4 }, label));
+  }
+  const over = marks.filter(({ at }) => at >= from && at <= to).map(({ at, label }) => titled(svg("line", { class: "mark", x1: x(at), x2: x(at), y1: TOP, y2: floor }), label));
+  return { x, under, over };
+}
+
 export class Chart {
   constructor(holder, title) {
     this.title = title;
@@ -75,30 +90,22 @@ export class Chart {
   // bands: [{from, to, label}] are shaded. marks: [{at, label}] are vertical lines. empty: shown without any value.
   draw(data) {
     this.data = data;
-    const { from, to, series, format, gap, bands = [], marks = [], empty = "No data" } = data;
+    const { series, format, gap, empty = "No data" } = data;
     const { width, height } = this.plot.getBoundingClientRect();
     if (!width) return;
     const filled = series.some(({ points }) => points.some(([, value]) => value !== null));
     const values = valueTicks(series, height > 150 ? 4 : 3), floor = height - BOTTOM;
     const left = Math.max(46, 10 + CHAR_PX * Math.max(...values.map((value) => format(value).length))), right = width - RIGHT;
-    const x = (at) => left + ((Math.min(to, Math.max(from, at)) - from) / (to - from)) * (right - left);
+    const { x, under: parts, over } = backdrop(data, { left, right, floor });
     const y = (value) => floor - ((value - values[0]) / (values.at(-1) - values[0])) * (floor - TOP);
-    const titled = (element, label) => { element.append(svg("title", {}, label)); return element; };
-    const parts = bands.filter((band) => band.to >= from && band.from <= to).map((band) => titled(svg("rect", { class: "band", x: x(band.from), y: TOP, width: Math.max(2, x(band.to) - x(band.from)), height: floor - TOP }), band.label));
     for (const value of filled ? values : []) {
       parts.push(svg("line", { class: "grid", x1: left, x2: right, y1: y(value), y2: y(value) }), svg("text", { class: "value", x: left - 6, y: y(value) + 4 }, format(value)));
     }
-    parts.push(svg("line", { class: "axis", x1: left, x2: right, y1: floor, y2: floor }));
-    for (const [at, label] of timeTicks(from, to, right - left)) {
-      parts.push(svg("line", { class: "axis", x1: x(at), x2: x(at), y1: floor, y2: floor + 4 }));
-      if (x(at) + (label.length * CHAR_PX) / 2 <= width) parts.push(svg("text", { class: "time", x: x(at), y: height - 4 }, label));
-    }
-    for (const { at, label } of marks) if (at >= from && at <= to) parts.push(titled(svg("line", { class: "mark", x1: x(at), x2: x(at), y1: TOP, y2: floor }), label));
     series.forEach(({ points }, place) => parts.push(svg("path", { class: `line ${style(place)}`, d: linePath(points, x, y, gap) })));
     if (!filled) parts.push(svg("text", { class: "empty", x: (left + right) / 2, y: floor / 2 + 8 }, empty));
     this.cursor = svg("line", { class: "cursor", y1: TOP, y2: floor });
     this.span = [left, right];
-    this.plot.replaceChildren(...parts, this.cursor);
+    this.plot.replaceChildren(...parts, ...over, this.cursor);
     this.drawLegend();
   }
 

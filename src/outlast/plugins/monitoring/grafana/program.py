@@ -1,0 +1,121 @@
+"""Finds Grafana, and starts it on a host of the lab with Outlast's data source and dashboards.
+
+Sources: Grafana's conf/defaults.ini, and the start scripts in its packaging directory.
+"""
+
+from __future__ import annotations
+
+import secrets
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.hosts.base import Host, Process, Program
+from outlast.plugins.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.systems import credentials
+from outlast.systems.builds import own_program
+from outlast.systems.programs import missing, program
+
+PORT: Final = 3000
+PROGRAM: Final = "grafana"
+LOG: Final = "log/grafana.log"
+CONFIG_FILE: Final = "grafana.ini"
+ADMIN: Final = "grafana-admin"
+"""The administrator's login. It is listed among the lab's database users, one of which may be called admin."""
+
+_PACKAGE_HOME: Final = Path("/usr/share/grafana")
+_OFFLINE: Final = {
+    "analytics": {
+        "reporting_enabled": "false",
+        "check_for_updates": "false",
+        "check_for_plugin_updates": "false",
+        "feedback_links_enabled": "false",
+    },
+    "news": {"news_feed_enabled": "false"},
+    "plugins": {
+        "preinstall_disabled": "true",
+        "public_key_retrieval_disabled": "true",
+        "plugin_admin_enabled": "false",
+    },
+    "snapshots": {"external_enabled": "false"},
+}
+
+
+@dataclass(frozen=True, slots=True)
+class GrafanaInstall:
+    """A Grafana to run. home: the directory with its default settings and web assets."""
+
+    program: Path
+    home: Path
+
+
+def find(spec: ClusterSpec) -> GrafanaInstall | None:
+    """Return the Grafana that ``bin`` names, or else the installed one; None if there is none.
+
+    Raises UnavailableError for a program that is missing, or that has no home directory.
+    """
+    path = own_program(spec, PROGRAM)
+    if path is None and missing(PROGRAM, image=spec.image):
+        return None
+    path = path or Path(program(PROGRAM, spec.image))
+    if spec.image:
+        return GrafanaInstall(path, _PACKAGE_HOME)
+    prefix = path.resolve().parent.parent
+    for home in (prefix, prefix / "share" / PROGRAM):
+        if (home / "conf" / "defaults.ini").is_file():
+            # What the packages put on PATH is a script that adds the machine's own configuration.
+            binary = home / "bin" / PROGRAM
+            return GrafanaInstall(binary if binary.is_file() else path, home)
+    raise UnavailableError(
+        f"cannot find Grafana's conf/defaults.ini in {prefix} or {prefix / 'share' / PROGRAM}",
+        hint="set --bin grafana to the directory of a complete Grafana release",
+    )
+
+
+def configuration(folder: Path, address: str, password: str, first_dashboard: str) -> str:
+    """Return grafana.ini. Anyone may view the dashboards, and only the administrator may change anything."""
+    sections = {
+        "paths": {
+            "data": folder / "data",
+            "logs": folder / "log",
+            "plugins": folder / "plugins",
+            "provisioning": folder / PROVISIONING_FOLDER,
+        },
+        "server": {"http_addr": address, "http_port": PORT},
+        "log": {"mode": "console", "level": "warn"},
+        "security": {
+            "admin_user": ADMIN,
+            "admin_password": password,
+            "secret_key": secrets.token_urlsafe(24),
+            "disable_gravatar": "true",
+        },
+        "users": {"allow_sign_up": "false"},
+        "auth.anonymous": {"enabled": "true", "org_role": "Viewer"},
+        "dashboards": {"default_home_dashboard_path": folder / DASHBOARDS_FOLDER / f"{first_dashboard}.json"},
+        **_OFFLINE,
+    }
+    # Between triple quotes, # and ; do not start a comment.
+    return "\n".join(
+        f"[{name}]\n" + "".join(f'{key} = """{value}"""\n' for key, value in settings.items())
+        for name, settings in sections.items()
+    )
+
+
+async def start(
+    host: Host, install: GrafanaInstall, lab_folder: Path, prometheus_url: str, first_dashboard: str
+) -> Process:
+    """Provision and start Grafana. A restart keeps its password and its database."""
+    for name, text in provisioned(str(host.folder / DASHBOARDS_FOLDER), prometheus_url).items():
+        await host.put(name, text.encode())
+    config = host.folder / CONFIG_FILE
+    if not config.exists():
+        users = [*credentials.load(lab_folder).passwords, ADMIN]
+        password = credentials.generate(lab_folder, users).password(ADMIN)
+        await host.put(
+            CONFIG_FILE, configuration(host.folder, host.address, password, first_dashboard).encode()
+        )
+    argv = [str(install.program), "server", f"--homepath={install.home}", f"--config={config}"]
+    return await host.spawn(Program(PROGRAM, argv, LOG, uid=POSTGRES_UID))
