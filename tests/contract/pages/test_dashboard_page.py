@@ -136,7 +136,7 @@ class TestWithPrometheus:
         self, open_page: OpenPage, monitored: MonitoredLab
     ) -> None:
         page = opened(open_page, monitored.url)
-        assert outlast("inject", "process_kill", "--on=prometheus").code == 0
+        assert outlast("inject", "process_kill", "--on=prometheus", "--set=process=prometheus").code == 0
         until(lambda: "is unreachable" in page.locator("#problem").text_content(), "the banner", 30)
         assert outlast("heal").code == 0
         until(lambda: page.locator("#problem").is_hidden(), "the banner to disappear", 30)

@@ -146,5 +146,5 @@ def test_a_grafana_that_would_not_run_is_refused_before_anything_starts(
     if removed:
         (home / removed).unlink()
     up = outlast_in_process("up", "patroni", f"--bin=grafana={home}", *arguments)
-    assert up.code == 2
+    assert up.code == 64
     assert message in " ".join(up.err.split())

@@ -104,7 +104,7 @@ async def test_dashboards_are_not_well_while_prometheus_is_off() -> None:
     cluster: Any = SimpleNamespace(spec=SimpleNamespace(services=(service,)), lab=lab)
     ((state, said, remedy),) = await dashboards(cluster, ClusterView(True, None, ()))
     assert (state, remedy) == (CheckState.BAD, "outlast heal")
-    assert "is off" in said
+    assert "is powered off" in said
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ from typing import Final
 from outlast.plugins.monitoring.grafana.model import (
     Dashboard,
     DashboardRow,
+    PanelState,
     one,
     timeline,
 )
