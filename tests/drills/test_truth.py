@@ -51,7 +51,7 @@ async def test_a_load_that_cannot_start_is_no_failure_of_the_cluster(
     run: Any, store: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("outlast.run.load.sys.executable", "/bin/false")
-    with pytest.raises(HarnessError, match="ended before a write was acknowledged"):
+    with pytest.raises(HarnessError, match="exited before any write was acknowledged"):
         await run()
     assert load_run(store)[1].verdict == "invalid"
 

@@ -53,7 +53,7 @@ def test_a_killed_campaign_leaves_nothing_and_goes_on(tmp_path: Path) -> None:
         (["switchover", "--system", "patroni,nonsense"], "nonsense"),
         (["chaos", "nonsense"], "nonsense"),
         (["primary-power-off", "--until", "ci=80%"], "ci=5%"),
-        (["chaos", "--reuse-labs"], "traces"),
+        (["chaos", "--reuse-labs"], "permanently changed"),
         (
             [
                 "primary-power-off",
@@ -61,12 +61,15 @@ def test_a_killed_campaign_leaves_nothing_and_goes_on(tmp_path: Path) -> None:
                 "--set",
                 "timeline=[{at: 1s, fault: slot_drop, on: primary}]",
             ],
-            "traces",
+            "permanently changed",
         ),
         (["switchover", "--reuse-labs", "--set", "backup=on"], "WAL archive"),
         (["switchover", "--reuse-labs", "--executor", "dask://127.0.0.1:1"], "local executor"),
-        (["primary-power-off", "--resume"], "without --resume"),
-        (["primary-power-off", "--set", "nodes=" + ",".join(map(str, range(101)))], "101 combinations"),
+        (["primary-power-off", "--resume"], "omit --resume"),
+        (
+            ["primary-power-off", "--set", "nodes=" + ",".join(map(str, range(101)))],
+            "too many combinations: 101",
+        ),
         (["primary-power-off", "--set", "sync=on,perhaps"], "perhaps"),
     ],
 )

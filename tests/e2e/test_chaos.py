@@ -51,4 +51,4 @@ def test_a_system_without_sql_gets_a_load_and_faults_of_its_own(system: str, tmp
 def test_a_scenario_that_a_system_cannot_suffer_is_refused_before_a_lab_is_made() -> None:
     done = outlast("chaos", "etcd-failure", "--system", "raftlog", "--duration", "30")
     assert (done.code, done.out) == (64, "")
-    assert "raftlog, as it is set up here, can suffer none of its faults" in done.err
+    assert "none of this scenario's faults apply to this raftlog configuration" in done.err

@@ -35,7 +35,7 @@ def test_a_matrix_sets_systems_side_by_side_and_says_why_one_is_left_out(tmp_pat
     assert again.json == shown
     told = outlast("report", Path(shown["store"]).name)
     assert "within" not in told.err
-    assert "PASS  1 runs a cell" in told.out
+    assert "PASS  1 of 2 combinations passed, 1 skipped (1 run each)." in told.out
     assert outlast("ls", "labs", "--json").json == {"labs": []}
 
 
@@ -75,7 +75,7 @@ def test_the_default_systems_are_those_with_postgresql_servers() -> None:
         (["--systems", "patroni,nonsense"], "nonsense"),
         (["--drills", "nonsense"], "nonsense"),
         (["--profiles", "slow"], "slow"),
-        (["--systems", "patroni,,etcd"], "commas"),
+        (["--systems", "patroni,,etcd"], "empty name"),
         (["--systems", "patroni,patroni"], "twice"),
         (["--runs", "0"], "0"),
     ],

@@ -63,10 +63,14 @@ def test_registers_behind_an_address_are_judged_as_linearizable(cluster: LocalCl
     ("words", "code", "said"),
     [
         (("log", "--bootstrap", "nowhere"), 64, "HOST:PORT"),
-        (("append", "--bootstrap", "127.0.0.1:1"), 64, "needs a lab"),
-        (("kv", "--bootstrap", "127.0.0.1:1", "--protocol", "kafka"), 64, "does not speak kafka"),
+        (("append", "--bootstrap", "127.0.0.1:1"), 64, "requires a lab"),
+        (
+            ("kv", "--bootstrap", "127.0.0.1:1", "--protocol", "kafka"),
+            64,
+            "does not support the kafka protocol",
+        ),
         (("log", "--topic", "t"), 64, "--bootstrap"),
-        (("log", "--bootstrap", "127.0.0.1:1"), 1, "cannot be reached"),
+        (("log", "--bootstrap", "127.0.0.1:1"), 1, "cannot connect to"),
     ],
 )
 def test_what_cannot_be_loaded_is_said_in_a_line(words: tuple[str, ...], code: int, said: str) -> None:
@@ -83,7 +87,7 @@ def test_a_load_without_an_acknowledgement_is_stored(
     monkeypatch.setattr("outlast.run.external_load.live_counts", lambda _folder: ())
     before = set(runs_folder().iterdir())
     done = outlast_in_process("load", "log", "--bootstrap", cluster.bootstrap)
-    assert (done.code, "nothing was acknowledged" in done.err) == (1, True), done.err
+    assert (done.code, "no operation succeeded" in done.err) == (1, True), done.err
     (store,) = set(runs_folder().iterdir()) - before
     report = outlast_in_process("report", str(store), "--json").json
     assert report["verdict"] == "fail"
@@ -93,4 +97,4 @@ def test_a_load_without_an_acknowledgement_is_stored(
 def test_a_server_of_another_protocol_is_no_kafka(cluster: LocalCluster) -> None:
     done = outlast_in_process("load", "log", "--bootstrap", next(iter(cluster.nodes.values())).admin)
     assert done.code == 1
-    assert "cannot be reached" in done.err
+    assert "cannot connect to" in done.err

@@ -38,7 +38,7 @@ def test_suspects_are_valid_drills_that_replay_exactly_and_get_no_verdict(tmp_pa
     replayed = outlast(*shlex.split(first["replay"])[1:], "--json").json["run"]
     assert replayed["log"]
     assert {**replayed, "log": []} == first["run"]
-    assert "drill files of another search" in outlast_in_process(*words, "--out", str(tmp_path)).err
+    assert "drill files from another search" in outlast_in_process(*words, "--out", str(tmp_path)).err
 
 
 def test_every_scenario_is_a_drill_that_validate_accepts(tmp_path: Path) -> None:
@@ -78,7 +78,7 @@ def test_ctrl_c_reports_what_was_found_and_leaves_nothing(tmp_path: Path) -> Non
         finally:
             search.kill()
     assert search.returncode == 130
-    assert "suspected  Lost writes" in out
+    assert "suspected  Data loss" in out
     assert "confirm  outlast drill " in out
     assert "PASS" not in out
     assert "FAIL" not in out

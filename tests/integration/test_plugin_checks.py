@@ -100,7 +100,7 @@ def test_it_judges_a_stored_run_which_still_opens_without_it(outlast, run, site,
     shutil.rmtree(site)
     again = outlast("check", run)
     assert (again.returncode, "fail  busy: counted" in again.stdout) == (1, True)
-    assert "not installed: the check of busy_for" in again.stderr
+    assert "the check for busy_for is not installed" in again.stderr
     assert load_run(run)[1].findings[-1] == judged
     assert "busy" in outlast("report", run).stdout
 

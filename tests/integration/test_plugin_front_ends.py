@@ -110,8 +110,8 @@ def test_its_names_are_completed(outlast, words, names):
     [
         ("soak --system acme", "acme has no PostgreSQL servers"),
         ("up acme --set backup=on", "requires PostgreSQL"),
-        ("tune acme --rto 30s", "acme has no manager to tune"),
-        ("chaos acme-chaos --system acme", "acme has no workload of its own"),
+        ("tune acme --rto 30s", "acme has no cluster manager to tune"),
+        ("chaos acme-chaos --system acme", "acme has no default workload"),
         ("drill acme-drill --route acme-route", "uses the route log-primary, not acme-route"),
     ],
 )

@@ -161,7 +161,7 @@ def test_a_dry_run_and_a_refusal_add_no_container(
     assert "open connections still worked" in " ".join(denied.err.split())
     for done in (guarded, denied):
         assert done.code == 64
-        assert "starting the load" not in done.out + done.err
+        assert "starting the workload" not in done.out + done.err
     assert containers(attached) == before
     left = attached.api.kubectl(
         "get", "pods,networkpolicies", "--namespace", attached.namespace, "--output=name"

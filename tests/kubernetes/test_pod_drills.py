@@ -62,7 +62,7 @@ def test_a_drain_needs_more_than_edit_and_ends_with_an_uncordon(
     before, primary = uids(database), database.primary()
     refused = drill("node-drain")
     assert refused.code == 64 and "does not permit you to get nodes" in refused.err, refused
-    assert "starting the load" not in refused.err
+    assert "starting the workload" not in refused.err
     assert uids(database) == before
     monkeypatch.setenv("KUBECONFIG", str(database.api.add_user("drainer", database.namespace)))
     database.api.grant("drainer", NODE_RULES)

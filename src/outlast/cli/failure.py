@@ -54,19 +54,25 @@ def failure_of(error: BaseException) -> tuple[CommandFailure, int]:
         file, key, line = (getattr(error, name, None) for name in ("file", "key", "line"))
         return CommandFailure(kind, error.message, file, key, line, error.hint), error.exit_code
     if isinstance(error, KeyboardInterrupt | click.Abort):
-        hint = "outlast ls labs shows which labs are up; outlast heal ends the faults that one still has"
+        hint = (
+            "run 'outlast ls labs' to see which labs are still running, and 'outlast heal' to remove faults"
+        )
         return CommandFailure("interrupted", "interrupted", hint=hint), INTERRUPTED
     if isinstance(error, OSError) and error.errno in DISK_FULL:
         message = f"the disk is full: {error.filename or error}"
         return CommandFailure(
-            "disk-full", message, hint="free some, or set OUTLAST_STATE to another disk"
+            "disk-full",
+            message,
+            hint="free up some space, or set OUTLAST_STATE to a directory on another disk",
         ), USAGE
     if isinstance(error, OSError) and error.errno in REFUSED and error.filename is not None:
         message = f"{str(error.filename)[:200]}: {error.strerror}"
-        return CommandFailure("refused", message, hint="name a place that you may use"), USAGE
+        return CommandFailure("refused", message, hint="check the path and its permissions"), USAGE
     place = traceback.extract_tb(error.__traceback__)[-1]
-    message = f"outlast itself failed: {type(error).__name__}: {error} ({place.filename}:{place.lineno})"
-    return CommandFailure("bug", message, hint="please report this; -v shows where it comes from"), OUR_FAULT
+    message = f"internal error in Outlast: {type(error).__name__}: {error} ({place.filename}:{place.lineno})"
+    return CommandFailure(
+        "bug", message, hint="please report this bug; rerun with -v to see the traceback"
+    ), OUR_FAULT
 
 
 def _usage(error: click.ClickException) -> CommandFailure:

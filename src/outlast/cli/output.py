@@ -88,7 +88,7 @@ def write_file(path: str, text: str, *, private: bool = False) -> None:
             Path(path).touch(mode=0o600)
         Path(path).write_text(text)
     except OSError as error:
-        raise ConfigError(f"cannot be written: {error.strerror}", file=path) from error
+        raise ConfigError(f"cannot write this file: {error.strerror}", file=path) from error
 
 
 def print_json(document: JSON) -> None:

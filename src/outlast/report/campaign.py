@@ -1,24 +1,45 @@
-"""A campaign for a person at a terminal, from its report alone."""
+"""A campaign on a terminal, from its report alone."""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from rich.console import Console
 from rich.table import Table
 
+from outlast.history.wording import plural
 from outlast.report.campaign_report import CampaignCell, CampaignReport
+from outlast.report.lines import Lines
 from outlast.report.literal import literal_text
 from outlast.report.statistics import Comparison, Quantile, wilson
 
-_COLUMNS = ("settings", "runs", "failed", "rate, 95 %", "outage s: half", "9 of 10", "longest", "")
+_COLUMNS = (
+    *("settings", "runs", "failed", "failure rate (95% CI)"),
+    *("median downtime (s)", "p90 (s)", "max (s)", "notes"),
+)
 
 
 def print_campaign(console: Console, campaign: CampaignReport) -> None:
-    """Print a campaign."""
+    """Print a campaign: its verdict, the table, each kind of failure, and the comparisons."""
+    out = Lines(console)
+    below = ((line, "") for line in (*campaign.fast_forward_lines, *campaign.version_lines))
+    out.verdict(campaign.verdict, _headline(campaign), *below)
+    out.line()
+    out.print()
     console.print(campaign_table(campaign))
-    for line in lines_below(campaign):
-        console.print(literal_text(line))
+    for line in ("", *lines_below(campaign)):
+        out.line((line, ""))
+    out.print()
+
+
+def _headline(campaign: CampaignReport) -> str:
+    counted, failed = (sum(getattr(cell, key) for cell in campaign.cells) for key in ("counted", "failed"))
+    others = sum(cell.runs for cell in campaign.cells) - counted
+    if not counted:
+        return f"No run of {campaign.drill} reached a pass or fail verdict."
+    more = f"; {plural(others, 'more was', 'more were')} inconclusive" if others else ""
+    return f"{failed:,} of {plural(counted, 'run')} of {campaign.drill} failed{more}."
 
 
 def campaign_table(campaign: CampaignReport) -> Table:
@@ -35,8 +56,8 @@ def cell_columns(cell: CampaignCell) -> list[str]:
     """Return what a table says of one cell, column by column."""
     outage = cell.outage_s
     remarks = {
-        "more proved nothing": cell.runs - cell.counted,
-        "had to be repeated": cell.repeated,
+        "more inconclusive": cell.runs - cell.counted,
+        "retried": cell.repeated,
         "on a reused lab": cell.reused,
     }
     notes = [f"{count} {what}" for what, count in remarks.items() if count]
@@ -46,7 +67,7 @@ def cell_columns(cell: CampaignCell) -> list[str]:
         halves, most = outage.quantiles["p50"], outage.quantiles["p90"]
         spread = [_with_interval(halves), _with_interval(most), f"{outage.max:.1f}"]
     return [
-        cell.settings or "as it is",
+        cell.settings or "defaults",
         str(cell.counted),
         str(cell.failed),
         rate_words(cell),
@@ -56,47 +77,47 @@ def cell_columns(cell: CampaignCell) -> list[str]:
 
 
 def rate_words(cell: CampaignCell) -> str:
-    """Return how often a cell fails, with the interval: ``40 % (23–59)``."""
+    """Return how often a cell fails, with the interval: ``40% (23–59%)``."""
     if cell.rate is None:
         return ""
     low, high = wilson(cell.failed, cell.counted)
-    return f"{cell.rate:.0%} ({100 * low:.0f}–{100 * high:.0f})".replace("%", " %")
+    return f"{cell.rate:.0%} ({100 * low:.0f}–{high:.0%})"
 
 
 def lines_below(campaign: CampaignReport) -> Iterator[str]:
-    """Yield what stands below the table: failures by their kind, differences, where it is and how to repeat it."""
+    """Yield the lines below the table: each kind of failure, the comparisons, and how to repeat the campaign."""
     for cell in campaign.cells:
         for group in cell.failures:
-            yield f"{group.runs} × {group.signature}{' with ' if cell.settings else ''}{cell.settings}"
-            yield f"    {group.reason}"
-            yield f"    outlast report {group.store}"
-            yield f"    {group.replay}"
-    yield from map(str, campaign.fresh_repeats)
-    yield from comparison_lines(campaign)
-    yield f"{campaign.verdict.upper()}  {campaign.drill}"
-    yield from (f"      {line}" for line in (*campaign.fast_forward_lines, *campaign.version_lines))
-    yield f"  store  {campaign.store}"
-    yield f"  repeat {campaign.replay}"
+            settings = f" with {cell.settings}" if cell.settings else ""
+            yield f"{plural(group.runs, 'run')}{settings} failed: {group.signature}"
+            yield f"  First failure  {group.reason}"
+            yield f"  Full report    outlast report {shlex.quote(group.store)}"
+            yield f"  Repeat         {group.replay}"
+            yield ""
+    if findings := [*map(str, campaign.fresh_repeats), *comparison_lines(campaign)]:
+        yield from (*findings, "")
+    yield f"Stored in: {campaign.store}"
+    yield f"Repeat: {campaign.replay}"
 
 
 def comparison_lines(campaign: CampaignReport) -> Iterator[str]:
     """Yield where failures begin, and for each pair of cells a line on failures and one on outages."""
     for settings in campaign.first_bad:
-        yield f"the first setting that failed: {settings}"
+        yield f"First setting that failed: {settings}"
     for difference in campaign.differences:
-        for what, found in (("failures", difference.rate), ("outages", difference.outage_s)):
-            yield f"{difference.settings} against {difference.base}: {what} {_decided(found)}"
+        for what, found in (("failure rates", difference.rate), ("downtimes", difference.outage_s)):
+            yield f"{difference.settings} compared with {difference.base}: {what} {_decided(found)}"
 
 
 def _decided(found: Comparison) -> str:
     if found.is_shown:
-        return f"differ (p = {found.p:.2g})"
+        return f"differ significantly (p = {found.p:.2g})"
     more = (
         ""
         if found.more_runs is None
-        else f"; one as small as this would take {found.more_runs} more runs of each"
+        else f"; confirming a difference this small would take {plural(found.more_runs, 'more run')} of each"
     )
-    return f"show no difference (p = {found.p:.2g}){more}"
+    return f"do not differ significantly (p = {found.p:.2g}){more}"
 
 
 def _with_interval(quantile: Quantile) -> str:

@@ -1,39 +1,59 @@
-"""A matrix for a person at a terminal, a line a cell, from its report alone."""
+"""A matrix on a terminal, from its report alone."""
 
 from __future__ import annotations
+
+from collections import Counter
 
 from rich.console import Console
 from rich.table import Table
 
+from outlast.history.wording import plural
+from outlast.report.lines import Lines
 from outlast.report.literal import literal_text
 from outlast.report.matrix_report import CellReport, MatrixReport
 from outlast.report.run_report import Number
 
-_COLUMNS = ("drill", "system", "profile", "sync", "verdict", "outage s", "spread", "model s", "lost", "two writers s",
-            "rejoin s", "")  # fmt: skip
+_COUNTED = {"fail": "failed", "invalid": "invalid", "unknown": "unknown", "skipped": "skipped"}
+_COLUMNS = (
+    *("drill", "system", "profile", "sync", "verdict", "downtime (s)", "spread", "predicted (s)"),
+    *("lost writes", "split brain (s)", "rejoin (s)", "notes"),
+)
 
 
 def print_matrix(console: Console, matrix: MatrixReport) -> None:
-    """Print a matrix."""
+    """Print a matrix: its verdict, and a row for each combination."""
+    verdicts = Counter(cell.verdict for cell in matrix.cells)
+    counts = [f"{verdicts['pass']:,} of {plural(len(matrix.cells), 'combination')} passed"]
+    counts += [f"{verdicts[verdict]:,} {word}" for verdict, word in _COUNTED.items() if verdicts[verdict]]
+    out = Lines(console, indent=0, label_width=1)
+    out.verdict(
+        matrix.verdict,
+        f"{', '.join(counts)} ({plural(matrix.runs, 'run')} each).",
+        (
+            "" if matrix.complete else "The matrix is incomplete: it ended before all combinations had run.",
+            "",
+        ),
+        *((line, "") for line in (*matrix.fast_forward_lines, *matrix.version_lines)),
+    )
+    out.line()
+    out.print()
     shown = Table(box=None, pad_edge=False, header_style="bold")
     for column in _COLUMNS:
         shown.add_column(column, overflow="fold")
     for cell in matrix.cells:
         shown.add_row(*(literal_text(text) for text in cell_columns(cell)))
     console.print(shown)
-    told = "" if matrix.complete else ", not complete"
-    console.print(literal_text(f"{matrix.verdict.upper()}  {matrix.runs} runs a cell{told}"))
-    for line in (*matrix.fast_forward_lines, *matrix.version_lines):
-        console.print(literal_text(f"      {line}"))
-    console.print(literal_text(f"  store  {matrix.store}"))
-    console.print(literal_text(f"  repeat {matrix.replay}"))
+    out.line()
+    out.command("Stored in:", matrix.store)
+    out.command("Repeat:", matrix.replay)
+    out.print()
 
 
 def cell_columns(cell: CellReport) -> list[str]:
     """Return what a table says of one cell, column by column."""
     figures = cell.figures
     outage, rejoin, model = figures.outage_s, figures.rejoin_s, figures.model
-    over = "over its model" if figures.within_model is False else ""
+    over = "longer than predicted" if figures.within_model is False else ""
     return [
         *(cell.drill, cell.system, cell.profile, cell.sync, cell.verdict),
         "" if outage is None else _text(outage.median),
@@ -47,4 +67,6 @@ def cell_columns(cell: CellReport) -> list[str]:
 
 
 def _text(value: Number | None) -> str:
-    return "" if value is None else f"{value:.2f}" if isinstance(value, float) else str(value)
+    if not isinstance(value, float):
+        return "" if value is None else f"{value:,}"
+    return "<0.1" if 0 < value < 0.05 else f"{value:,.1f}"

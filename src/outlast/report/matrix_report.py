@@ -26,7 +26,7 @@ class FigureRange:
     def uncertainty(self) -> str:
         """Return how well the median is known: its interval, or the range of runs that are too few for one."""
         if interval := median_interval(self.values):
-            return f"95 %: {interval[0]:.2f}–{interval[1]:.2f}"
+            return f"95% CI: {interval[0]:.2f}–{interval[1]:.2f}"
         return "1 run" if len(self.values) == 1 else f"{len(self.values)} runs: {self.min:.2f}–{self.max:.2f}"
 
     def to_document(self) -> dict[str, JSON]:

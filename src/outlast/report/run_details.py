@@ -48,15 +48,15 @@ def operator_lines(run: RunReport) -> list[str]:
     return lines + [f"turned off: {', '.join(run.operator.off)}"] * bool(run.operator.off)
 
 
-def add_check(out: Lines, check: CheckResult, indent: int = 2) -> None:
-    """Add a check with its limit and, unless it passed, its cause and evidence."""
+def add_check(out: Lines, check: CheckResult, indent: int = 2, *, evidence: bool = True) -> None:
+    """Add a check with its limit and, unless it passed or evidence is false, its cause and evidence."""
     lead = f"{' ' * indent}{check.label:<4}  "
     text = f"{check.name}: {check.summary}{limit_text(check)}"
     out.prose(text, lead=(lead, VERDICT_STYLES.get(check.label, "")))
     below = (" " * len(lead), "")
     for name, meaning in check.explained.items():
         out.prose(f"{name}: {meaning}", "dim", below)
-    if check.verdict is Verdict.PASS:
+    if check.verdict is Verdict.PASS or not evidence:
         return
     for line in check.cause_lines:
         if line.startswith(" "):

@@ -7,19 +7,22 @@ words say.
 from __future__ import annotations
 
 import shlex
+from collections import Counter
 from typing import Final
 
 from rich.console import Console
 
 from outlast.checkers.base import Verdict
+from outlast.history.wording import plural
 from outlast.report.lines import VERDICT_STYLES, Lines, Span
 from outlast.report.run_details import add_check, add_details, fault_line, limit_text, operator_lines
 from outlast.report.run_report import RunReport
-from outlast.report.suite_report import SKIPPED, MemberReport, SkippedReport
+from outlast.report.suite_report import SKIPPED, MemberReport, SkippedReport, SuiteReport
 from outlast.report.summary import RunSummary, summarize
 
 FAULTS_MAX: Final = 3
 ACTIONS_MAX: Final = 2
+_COUNTED: Final = {Verdict.FAIL: "failed", Verdict.INVALID: "invalid", Verdict.UNKNOWN: "unknown"}
 _PROBLEM_LABELS: Final = {
     Verdict.FAIL: "Also failed",
     Verdict.INVALID: "Invalid check",
@@ -91,9 +94,32 @@ def print_brief(console: Console, member: MemberReport) -> None:
     if member.verdict is not Verdict.PASS:
         for check in member.checks:
             if check.verdict is not Verdict.PASS:
-                add_check(out, check, indent=6)
-        out.command("Stored in", member.store)
+                # Only a run has a full report that the evidence can be left to.
+                add_check(out, check, indent=6, evidence=run is None)
+        if run is None:
+            out.command("Stored in", member.store)
+        else:
+            _explanations(out, summarize(run))
+            out.command("Full report", f"outlast report {shlex.quote(run.store)}")
         out.command("Repeat", member.replay)
+    out.print()
+
+
+def print_suite_verdict(console: Console, suite: SuiteReport) -> None:
+    """Print the verdict of a suite, below the lines of its tests."""
+    counts = Counter(one.verdict for one in suite.members if not isinstance(one, SkippedReport))
+    parts = [f"{counts[Verdict.PASS]:,} of {plural(suite.ran, 'test')} passed"]
+    parts += [f"{counts[verdict]:,} {word}" for verdict, word in _COUNTED.items() if counts[verdict]]
+    out = Lines(console, indent=0, label_width=8)
+    out.line()
+    out.verdict(
+        suite.verdict,
+        f"suite {suite.suite} on {suite.system}: {', '.join(parts)}, {suite.skipped:,} skipped "
+        f"({suite.duration_s:,.0f} s)",
+        (suite.ended or "", "bold yellow"),
+        *((line, "") for line in suite.version_lines),
+    )
+    out.command("Repeat:", suite.replay)
     out.print()
 
 

@@ -34,7 +34,9 @@ def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
     }
     drill = stored_drill(document, f"drill {BY_HAND}", overrides)
     if drill.timeline:
-        raise ConfigError(f"{BY_HAND} injects nothing", key="timeline")
+        raise ConfigError(
+            f"the {BY_HAND} drill injects no faults, so it cannot have a timeline", key="timeline"
+        )
     return drill
 
 
@@ -59,7 +61,7 @@ class Bystander:
 
     async def run(self, end_ns: int) -> None:
         """Watch until something broke and has been healthy again for STEADY_S, at most until end_ns."""
-        self._say("the load is running: break something now, then bring it back")
+        self._say("the workload is running: break something now, then restore it")
         while now_ns() < end_ns:
             await asyncio.sleep(POLL_S)
             signs = self._signs()
@@ -79,7 +81,7 @@ class Bystander:
             at_ns = self._start_ns
             self.records.append(
                 FaultRecord(
-                    "by_hand", ("no node",), at_ns, at_ns, at_ns, at_ns, False, "nothing was seen to break"
+                    "by_hand", ("no node",), at_ns, at_ns, at_ns, at_ns, False, "no failure was observed"
                 )
             )
 
@@ -94,7 +96,7 @@ class Bystander:
                     signs.append((well_ns, seen.node, f"{seen.node} became {seen.role}"))
                 self._roles[seen.node], self._answered_ns[seen.node] = role, seen.at_ns
             elif seconds_between(well_ns, now) > scaled(SILENCE_S):
-                signs.append((well_ns, seen.node, f"{seen.node} stopped answering"))
+                signs.append((well_ns, seen.node, f"{seen.node} stopped responding"))
         acked_ns = min(self._load.last_acks().values(), default=now)
         if seconds_between(acked_ns, now) > scaled(SILENCE_S):
             signs.append((acked_ns, "clients", "writes stopped being acknowledged"))

@@ -110,7 +110,7 @@ def _read(path: Path) -> CauseFile:
     except ValidationError as error:
         first = error.errors()[0]
         problem = f"{path}: {'.'.join(map(str, first['loc']))}: {first['msg']}"
-    logging.getLogger(__name__).warning("warning: log rules are skipped: %s", problem)
+    logging.getLogger(__name__).warning("warning: skipping invalid log rules: %s", problem)
     return CauseFile()
 
 

@@ -87,11 +87,12 @@ def validate_checks(drill: DrillSpec) -> None:
             hint = f"choose from: {', '.join(LIMITS)}"
             raise ConfigError(f"there is no check {name}", file=file, key=f"checks.{name}", hint=hint)
     if lacking := not_installed(drill):
-        hint = "install the plugin that has it"
-        raise ConfigError(f"there is no {lacking[0]}", file=file, key="workload", hint=hint)
+        hint = "install the plugin that provides it"
+        raise ConfigError(f"the {lacking[0]} is not installed", file=file, key="workload", hint=hint)
     if len(drill.workload) > 1 and not all(map(_shares_history, drill.workload)):
         raise ConfigError(
-            "transactions have a drill to themselves: their checkers read the whole history",
+            "a transaction workload cannot be combined with other workloads, because its checks read the entire "
+            "history",
             file=file,
             key="workload",
         )
@@ -102,11 +103,11 @@ def validate_checks(drill: DrillSpec) -> None:
             continue
         if instead := _superseded(terms).get(name):
             reason, hint = (
-                "cannot be judged after a mistake has deleted rows",
-                f"{instead} judges what is lost",
+                "cannot be checked in a drill that deletes rows on purpose",
+                f"use {instead} to check for data loss",
             )
         else:
-            reason = f"cannot be judged with {' and '.join(drill.workload) or 'no workload'}"
+            reason = f"cannot be checked with {' and '.join(drill.workload) or 'no workload'}"
             able = ", ".join(other for other, workload in WORKLOADS.items() if can_judge(name, workload))
             hint = f"use one of these workloads: {able}"
         hint += "; or remove this limit (--set 'checks={…}' replaces all of a drill's limits)"

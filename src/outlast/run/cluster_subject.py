@@ -110,7 +110,7 @@ class ClusterSubject(Subject):
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
         """Wait until every node is back, and has been observed to be."""
-        self.request.say("waiting for every node to be back")
+        self.request.say("waiting for all nodes to rejoin")
         self.cluster = lookup.reload(self.cluster)  # a node may have been added, or removed, under load
         self.observer.look_closely()
         timeout_s = timeout_s or unscaled(self.prepared.drill.recovery_s)
@@ -168,4 +168,4 @@ async def _seen_following(observer: Observer, faults: Sequence[FaultRecord]) -> 
         return ", ".join(node for node in nodes if back_in_service(seen, node, max(healed)) is None)
 
     with contextlib.suppress(ClusterError):
-        await wait_for(unseen, SEEN_TIMEOUT_S, "nodes to be seen following")
+        await wait_for(unseen, SEEN_TIMEOUT_S, "the nodes to follow the primary")

@@ -33,7 +33,7 @@ async def collect_logs(
 
     def bounded(found: Sequence[Said], most: int, what: str) -> list[RunLogEntry]:
         if len(found) > most:
-            notes.append(f"{len(found) - most} of {len(found)} {what} are left out of this report")
+            notes.append(f"this report omits {len(found) - most:,} of {len(found):,} {what}")
             found = _around_faults(found, most, faults)
         return [
             RunLogEntry(
@@ -45,7 +45,7 @@ async def collect_logs(
     lines: list[RunLogEntry] = []
     for node in cluster.spec.nodes:
         found = await asyncio.to_thread(folded_lines, cluster, node.name, start_ns, now_ns(), faults)
-        lines += bounded(found, LINES_MAX, f"log lines of {node.name}")
+        lines += bounded(found, LINES_MAX, f"log lines from {node.name}")
     events = bounded(collected.events, EVENTS_MAX, "events")
     _store_events(events, folder / FOLDER)
     logs = ClusterLogs(tuple(sorted(lines, key=lambda line: line.at_s)), tuple(events), tuple(notes))

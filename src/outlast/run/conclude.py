@@ -134,14 +134,14 @@ async def conclude(
     """Read everything back, judge the history, and store the run in start.folder."""
     drill, say = prepared.drill, request.say
     prepared = prepared_again(prepared, cluster)
-    say("reading everything back")
+    say("reading the data back")
     final, trouble = await _read(cluster, drill, record, start.folder)
     require_sound_route(cluster, record.start_ns)
     restored = await read_restored(cluster, drill, record.faults, say)
     logs = await collect_logs(cluster, start.folder, record.start_ns, record.faults)
     await asyncio.to_thread(store_logs, cluster, start.folder)
     said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits, logs)
-    say("judging the history")
+    say("checking the history")
     history = History(
         replace(await asyncio.to_thread(read_ops, start.folder / RECORDINGS), probes=record.probes),
         record.faults,
@@ -263,10 +263,12 @@ def judge_again(
         warn: Is given a line for each workload or check that is no longer installed.
     """
     if lacking := not_installed(drill):
-        warn(f"not installed: {', '.join(lacking)}; the run is shown as it was judged")
+        warn(
+            f"not installed: {', '.join(lacking)}; showing the stored verdict without checking the run again"
+        )
         return document
     for name in [name for name in drill.checks if name not in LIMITS]:
-        warn(f"not installed: the check of {name}; its finding is shown as it was stored")
+        warn(f"the check for {name} is not installed; showing its stored result")
     drill = replace(drill, checks={name: limit for name, limit in drill.checks.items() if name in LIMITS})
     model_s = float(str(document.notes.get("model_s")))
     relink_s = float(str(document.notes.get("relink_s", 0.0)))  # runs of older versions have none
@@ -296,7 +298,9 @@ def _run_until(checker: Checker, history: History, deadline: int | None) -> Find
     left_s = scaled(CHECK_TIMEOUT_S) if deadline is None else seconds_until(deadline)
     if left_s <= 0:
         return Finding(
-            checker.name, Verdict.UNKNOWN, "not checked before the deadline; --deadline gives it more time"
+            checker.name,
+            Verdict.UNKNOWN,
+            "not checked before the deadline; increase --deadline to allow more time",
         )
     return run_checker(checker, history, left_s)
 

@@ -147,7 +147,7 @@ class _DrillDriver(RunDriver):
         for step in subject.prepared.plan:
             kind = adapted(self._injector(step.fault), subject.cluster)
             await kind.set_up(subject.cluster, step.on, step.params)
-        self._say("starting the load")
+        self._say("starting the workload")
         start_ns = await subject.load.start(drill.workloads(), drill.level, subject.prepared.route)
         self._end_ns = start_ns + int(drill.duration_s * NS_PER_S)
         self._nemesis.begin(start_ns)
@@ -192,11 +192,11 @@ class _DrillDriver(RunDriver):
         """Run the timeline for the drill's duration, or until recovery if the drill asks for that."""
         drill, subject, nemesis = self._drill, self._subject, self._nemesis
         if drill.until == "recovered" and isinstance(nemesis, Nemesis):
-            self._say(f"load until recovery, for at most {drill.duration_s:g} s")
+            self._say(f"running the workload until the cluster recovers (at most {drill.duration_s:g} s)")
             self._recovery = RecoveryWatch(subject.cluster, subject.observer, subject.load.last_acks)
             await nemesis.run(self._end_ns, self._recovery.wait)
         else:
-            self._say(f"load for {drill.duration_s:g} s")
+            self._say(f"running the workload for {drill.duration_s:g} s")
             await nemesis.run(self._end_ns)
 
     def _sampled(self) -> contextlib.AbstractAsyncContextManager[None]:

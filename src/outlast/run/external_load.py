@@ -76,13 +76,15 @@ async def load_external(
     await _reach(config)
     if any(len(values) for values in (await ExternalFinalRead(config).read()).values.values()):
         raise ConfigError(
-            f"{config.target} holds messages already", hint="name one that is new, or none", key="--topic"
+            f"{config.target} is not empty",
+            hint="specify a new topic, or omit --topic to create one",
+            key="--topic",
         )
     start = RunStart(request.new_folder(f"load-{load.name}"), began_ns, started)
     config = replace(config, ops_folder=str(start.folder / RECORDINGS))
     drill = DrillSpec(
         name=f"load-{load.name}",
-        title=f"Load: {load.name} on {endpoint.addresses}, and no fault",
+        title=f"Run the {load.name} workload on {endpoint.addresses} without faults",
         workload={load.name: load},
         duration_s=duration_s,
         checks=judgeable({"acked_lost": 0, "outage_s": duration_s, "replicas_equal": False}, load.name),
@@ -108,9 +110,9 @@ class _EndpointSubject(Subject):
 
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
         end_ns = now_ns()  # the operations that were open at the end have completed since
-        self._say("reading everything back")
+        self._say("reading the data back")
         final = await ExternalFinalRead(self._config).read()
-        self._say("judging the history")
+        self._say("checking the history")
         ops = await asyncio.to_thread(read_ops, self.folder / RECORDINGS)
         history = History(ops, (), (), final, record.start_ns, end_ns)
         checkers = make_checkers(Terms(self._drill, self._drill.duration_s, 0, {}))
@@ -137,7 +139,7 @@ class _SteadyLoad(RunDriver):
         self._worker: asyncio.subprocess.Process | None = None
 
     async def start_load(self) -> int:
-        self._say(f"load for {self._duration_s:g} s")
+        self._say(f"running the workload for {self._duration_s:g} s")
         recordings, path, log = (self._folder / name for name in (RECORDINGS, "worker.json", "worker.log"))
         recordings.mkdir(parents=True, exist_ok=True)
         self._config.write(path)
@@ -149,7 +151,9 @@ class _SteadyLoad(RunDriver):
         deadline = scaled_deadline_ns(FIRST_ACK_TIMEOUT_S)
         while not any(counts.ok for counts in live_counts(recordings)):
             if now_ns() > deadline or self._worker.returncode is not None:
-                message = f"nothing was acknowledged in {scaled(FIRST_ACK_TIMEOUT_S):g} s; {last_lines(log)}"
+                message = (
+                    f"no operation succeeded within {scaled(FIRST_ACK_TIMEOUT_S):.0f} s; {last_lines(log)}"
+                )
                 raise ClusterError(message.rstrip("; "))
             await asyncio.sleep(POLL_S)
         return now_ns()
@@ -200,7 +204,7 @@ def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> Worker
     if factory is None:
         choices = ", ".join(f"{name} over {kind}" for name, kind in spoken())
         raise ConfigError(
-            f"{load.name} does not speak {endpoint.protocol}",
+            f"the {load.name} workload does not support the {endpoint.protocol} protocol",
             key="--bootstrap",
             hint=f"choose from: {choices}",
         )
@@ -221,7 +225,7 @@ def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> Worker
         return config
     if factory.check_config is None:
         able = dict.fromkeys(kind for (_, kind), other in spoken().items() if other.check_config)
-        raise ConfigError(f"is only for the protocol {' or '.join(able)}", key="--client-config")
+        raise ConfigError(f"is supported only with the {' or '.join(able)} protocol", key="--client-config")
     factory.check_config(endpoint.client_config)  # a mistake in it is reported here, not by a worker
     # TLS and SASL take five more round trips a connection.
     return replace(config, client_config=endpoint.client_config, connect_timeout_s=scaled(CONNECT_TIMEOUT_S))
@@ -232,7 +236,9 @@ async def _reach(config: WorkerConfig) -> None:
         # The last client is never a member of a group, which would wait for it until its session ended.
         client = client_for(config, config.clients - 1)
     except ConfigError as error:
-        raise ConfigError(error.reason, key="--bootstrap", hint="HOST:PORT, several with commas") from error
+        raise ConfigError(
+            error.reason, key="--bootstrap", hint="use HOST:PORT, and separate several addresses with commas"
+        ) from error
     trouble = ""
     deadline = scaled_deadline_ns(CONNECT_TIMEOUT_S)
     while now_ns() < deadline:
@@ -240,9 +246,9 @@ async def _reach(config: WorkerConfig) -> None:
             async with asyncio.timeout(scaled(CONNECT_TIMEOUT_S) / 2):
                 await client.connect()
         except (OSError, TimeoutError) as error:
-            trouble = str(error) or "no answer"
+            trouble = str(error) or "no response"
             await asyncio.sleep(4 * POLL_S)
         else:
             await close_client(client)
             return
-    raise ClusterError(f"{config.dsn} cannot be reached: {trouble}")
+    raise ClusterError(f"cannot connect to {config.dsn}: {trouble}")

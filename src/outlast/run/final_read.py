@@ -81,8 +81,8 @@ def _restorer(drill: DrillSpec, cluster: Cluster) -> ReadsRestores:
         if isinstance(workload, ReadsRestores):
             return workload
     raise UnavailableError(
-        f"{drill.name} restores from an archive, and {cluster.spec.name} keeps none",
-        hint="--set backup=on, on a fresh lab",
+        f"{drill.name} restores from a WAL archive, but {cluster.spec.name} has no archive",
+        hint="run the drill in a new lab with --set backup=on",
     )
 
 

@@ -35,8 +35,8 @@ PROOF_GRACE_S: Final = 4.0
 OPERATION_GRACE_S: Final = 30.0
 """How long the end of a run waits for an operation that the manager is still working on."""
 
-NOT_LOOKED_FOR: Final = "the run ended before its effect was probed"
-INJECTING: Final = "the run ended before its injection was complete"
+NOT_LOOKED_FOR: Final = "the run ended before the fault's effect was probed"
+INJECTING: Final = "the run ended before the fault was fully injected"
 
 _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
@@ -157,7 +157,7 @@ class Injections:
         self._open.append(opened)
         # Until its effect was probed, nobody knows: a probe that the end of the run cuts short proves nothing.
         self._update(opened, at_ns=now_ns(), evidence=NOT_LOOKED_FOR)
-        self._say(f"{kind.name} on {', '.join(opened.injection.targets)}")
+        self._say(f"injected {kind.name} on {', '.join(opened.injection.targets)}")
         proof = asyncio.create_task(self._prove(opened))
         self._proofs.add(proof)
         proof.add_done_callback(self._proofs.discard)
@@ -173,7 +173,7 @@ class Injections:
         if left := [self.record(opened) for opened in self._open]:
             raise journal.NotHealedError(
                 "; ".join(f"{one.fault} on {', '.join(one.targets)}: {one.evidence}" for one in left),
-                hint=f"outlast heal --lab {self._cluster.lab.name}",
+                hint=f"run 'outlast heal --lab {self._cluster.lab.name}'",
             )
 
     async def fast_forward(self, opened: OpenInjection) -> list[DetectionSkip]:
@@ -303,7 +303,7 @@ class Injections:
             opened,
             at_ns=now_ns(),
             effective=True,
-            evidence="the manager accepted it",
+            evidence="the cluster manager accepted the request",
             ending=Ending.HUNG,
             ending_evidence=evidence,
         )
@@ -330,7 +330,7 @@ class Injections:
             try:
                 effect = await opened.fault.effective(self._cluster, opened.injection)
             except (OutlastError, OSError) as error:
-                effect = Effect(None, f"its effect could not be seen: {str(error) or 'no answer'}")
+                effect = Effect(None, f"cannot probe the fault's effect: {str(error) or 'no response'}")
             # After each probe, since the run may end before the fault has shown.
             details = {**opened.injection.details, **effect.measured}
             record = self._update(opened, effective=effect.bit, evidence=effect.words, details=details)
@@ -372,7 +372,7 @@ class Injections:
         )
         if last.ending is not Ending.COMPLETED:
             held_s = seconds_between(record.started_ns, last.at_ns or now_ns())
-            self._say(f"{record.fault} held for only {held_s:.1f} s: {record.ending_evidence}")
+            self._say(f"{record.fault} lasted only {held_s:.1f} s: {record.ending_evidence}")
 
     def _stop_watching(self, opened: OpenInjection) -> None:
         if opened.watch is not None:
@@ -406,7 +406,7 @@ class Injections:
         record = self._update(opened, healing_ns=now_ns())
         if record.ending == Ending.HUNG and record.ended_ns is None:
             self._update(
-                opened, ending_evidence=f"{record.ending_evidence}; still unfinished when the load ended"
+                opened, ending_evidence=f"{record.ending_evidence}; still unfinished when the workload ended"
             )
         try:
             async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):

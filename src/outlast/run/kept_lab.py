@@ -44,7 +44,7 @@ def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | Non
         return obstacle
     for kind in faults:
         if kind.mechanism not in _TRACELESS and kind.name not in OPERATIONS:
-            return f"{kind.name} may leave traces in a lab"
+            return f"{kind.name} may leave a lab permanently changed"
     return None
 
 
@@ -91,7 +91,7 @@ class KeptLab:
             try:
                 cluster = await self._reset(self._kept, spec, same_primary)
             except OutlastError as error:
-                say(f"the last lab is not reused: {error.message}")
+                say(f"cannot reuse the previous lab: {error.message}")
                 await self.drop()
             else:
                 self.is_reused = True
@@ -127,17 +127,23 @@ class KeptLab:
         removed = await asyncio.shield(take_down(kept.lab.name))
         await kept.lab.destroy()  # closes what this process held of it
         if removed.residue:
-            raise ClusterError(f"lab {kept.lab.name} left something behind: {', '.join(removed.residue)}")
+            raise ClusterError(
+                f"lab {kept.lab.name} was not completely removed; left behind: {', '.join(removed.residue)}"
+            )
 
     @staticmethod
     async def _reset(kept: _Kept, spec: ClusterSpec, same_primary: bool) -> Cluster:
         if kept.wanted != spec:
-            raise ClusterError("it holds another cluster")
+            raise ClusterError("it runs a different cluster configuration")
         if kept.baseline is None or kept.runs >= RUNS_MAX:
-            raise ClusterError("it cannot be reset" if kept.baseline is None else f"it had {RUNS_MAX} runs")
+            raise ClusterError(
+                "it cannot be reset"
+                if kept.baseline is None
+                else f"it has already been used for {RUNS_MAX} runs"
+            )
         cluster = lookup.attach(kept.lab.name)
         if journal.entries(cluster.lab):
-            raise ClusterError("a fault is not healed")
+            raise ClusterError("a fault is still active")
         if not kept.hosts.issuperset(cluster.lab.hosts):
             raise ClusterError("a host was added")
         await kept.baseline.restore(cluster, same_primary=same_primary)

@@ -86,7 +86,7 @@ class Load:
         """
         if not self._ops_folder.is_relative_to(runs_folder()):
             raise HarnessError(
-                f"hosts of a lab cannot write to {self._ops_folder}, only below {runs_folder()}"
+                f"lab hosts cannot write to {self._ops_folder}, because it is outside {runs_folder()}"
             )
         self._ops_folder.mkdir(parents=True, exist_ok=True)
         cluster = self._cluster
@@ -165,7 +165,7 @@ class Load:
                 continue  # another command, which adds a node meanwhile, took this address
             await host.put(PASSFILE, self._cluster.credentials.passfile.read_bytes())
             return host
-        raise ClusterError(f"the subnet {self._cluster.spec.subnet} has no address left for the clients")
+        raise ClusterError(f"the subnet {self._cluster.spec.subnet} has no free address for the clients")
 
     async def _start_workload(self, context: LoadContext, spec: WorkloadSpec, level: str) -> None:
         workload = WORKLOADS[spec.name]
@@ -234,11 +234,11 @@ class Load:
                 ended = True
             if ended or now_ns() > deadline:
                 log_end = last_lines(host.folder / f"log/{name}.log")
-                words = f"; it says:\n{log_end}" if log_end else ""
+                words = f"; its log ends with:\n{log_end}" if log_end else ""
                 if ended:  # which is no cluster's fault
-                    raise HarnessError(f"the load {name} ended before a write was acknowledged{words}")
+                    raise HarnessError(f"workload {name} exited before any write was acknowledged{words}")
                 raise (HarnessError if kit else ClusterError)(
-                    f"the load {late.config.name} had no write acknowledged in {scaled(timeout_s):g} s{words}"
+                    f"workload {late.config.name} had no write acknowledged within {scaled(timeout_s):.0f} s{words}"
                 )
 
     async def _probes_connected(self) -> None:

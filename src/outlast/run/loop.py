@@ -138,7 +138,7 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
         with contextlib.suppress(HistoryError):  # what ended the run matters more
             ended = replace(record, faults=tuple(driver.records), end_ns=now_ns(), complete=False)
             finding = await subject.store_error(ended, error)
-            say(f"what was recorded until then: {subject.folder}")
+            say(f"the partial recording is in {subject.folder}")
             return finding
         return None
 

@@ -38,4 +38,4 @@ def end_of(path: Path) -> bytes:
     if size <= LOG_BYTES_MAX:
         return text
     _cut, _, rest = text.partition(b"\n")
-    return f"… {size - len(rest)} bytes before are not kept\n".encode() + rest
+    return f"… the first {size - len(rest)} bytes were omitted\n".encode() + rest

@@ -41,13 +41,17 @@ def check_permanent(drill: DrillSpec) -> None:
         key, name = f"timeline.{place}.heal", entry.fault or str(entry.action)
         if entry.fault is None or not (fault(name).lasts or name in _ENDS_PROCESSES):
             hint = "remove heal: never, or use a fault that lasts, such as host_power_off"
-            raise refusal(f"{name} ends by itself, so it cannot stay", key, hint)
+            raise refusal(f"{name} ends by itself, so it cannot be permanent", key, hint)
         if "client" in ([entry.on] if isinstance(entry.on, str) else entry.on or ()):
-            raise refusal("the clients' host is needed to end the run", key, "use heal: end")
+            raise refusal(
+                "a fault on the client host must be healed, because the run needs that host to finish",
+                key,
+                "use heal: end",
+            )
     if drill.timeline and all(entry.heal == "never" for entry in drill.timeline):
         for limit in _NEEDS_A_HEAL:
             if limit in drill.checks:
-                reason = "cannot be judged, because no fault is ever healed"
+                reason = "cannot be checked, because no fault is ever healed"
                 raise refusal(reason, f"checks.{limit}", "remove this limit, or heal a fault")
 
 
@@ -98,7 +102,7 @@ class PermanentFaults:
         for opened in self._kept:
             if opened.watch is not None:
                 opened.watch.cancel()
-        self._say("the run is over: undoing the faults that were never healed")
+        self._say("the run is over; removing the permanent faults")
         targets = {name for opened in self._kept for name in opened.injection.targets}
         members = {member.name for member in cluster.spec.members()} & cluster.lab.hosts.keys()
         try:
@@ -107,9 +111,9 @@ class PermanentFaults:
                 for name in sorted(targets & members):
                     await start_member(cluster, name)  # a former primary may need a rejoin
         except (OutlastError, OSError, TimeoutError) as error:
-            troubles = [str(error) or "it took too long"]
+            troubles = [str(error) or "timed out"]
         for trouble in troubles:
-            self._say(f"not undone: {trouble}; on a kept lab, run outlast heal")
+            self._say(f"cannot remove a fault: {trouble}; if you keep the lab, run 'outlast heal'")
 
 
 def _stops_processes(kind: Fault) -> bool:

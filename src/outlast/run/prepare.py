@@ -70,7 +70,7 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
     for need in drill.needs:
         if need not in CAPABILITIES:
             raise ConfigError(
-                f"there is no capability {need}",
+                f"unknown capability {need}",
                 file=f"drill {drill.name}",
                 key="needs",
                 hint=f"choose from: {', '.join(CAPABILITIES)}",
@@ -91,8 +91,8 @@ def _check_until(drill: DrillSpec) -> None:
         raise ConfigError(conflict.reason, file=file, key=dotted(conflict.path), hint=conflict.hint)
     for name in drill.workload if drill.until == "recovered" else ():
         if WORKLOADS[name].is_kit:
-            reason = f"the workload {name} is judged on how its programs recover over the whole duration"
-            raise ConfigError(reason, file=file, key="until", hint="remove until: recovered")
+            reason = f"the {name} workload must run for the full duration, because it measures how its programs recover"
+            raise ConfigError(reason, file=file, key="until", hint="remove 'until: recovered'")
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:

@@ -38,7 +38,7 @@ class RecoveryWatch:
         self._observer = observer
         self._last_acks = last_acks
         self.recovered = False
-        self.missing = "the timeline was not finished"
+        self.missing = "the timeline had not finished"
         """What recovery lacked at the last probe."""
 
     async def wait(self, faults: Sequence[FaultRecord]) -> None:
@@ -55,7 +55,11 @@ class RecoveryWatch:
                 # The view comes last, because it logs in to every server and the observations are there anyway.
                 missing, pause_s = (await self._cluster.view()).missing, VIEW_POLL_S
                 if not missing:
-                    healthy_ns, missing, pause_s = now_ns(), "the load was not acknowledged again", POLL_S
+                    healthy_ns, missing, pause_s = (
+                        now_ns(),
+                        "operations had not started to succeed again",
+                        POLL_S,
+                    )
             elif min(self._last_acks().values(), default=0) > healthy_ns:
                 self.recovered, self.missing = True, ""
                 return

@@ -33,7 +33,7 @@ def check_limits_on(drill: DrillSpec, spec: ClusterSpec) -> None:
                 else "PostgreSQL"
             )
             raise UnavailableError(
-                f"drill {drill.name}: checks.{name}: is measured on {where}, not on {spec.system}",
+                f"drill {drill.name}: checks.{name}: applies only to {where}, not to {spec.system}",
                 hint="remove this limit",
             )
 
@@ -50,4 +50,6 @@ def unjudged_limits(stated: Mapping[str, object], finding_names: Collection[str]
             missing.append(f"{name}: {limit}")
     if not missing:
         return []
-    return [Finding(UNJUDGED, Verdict.UNKNOWN, f"these stated limits were not judged: {', '.join(missing)}")]
+    return [
+        Finding(UNJUDGED, Verdict.UNKNOWN, f"these limits were set but not checked: {', '.join(missing)}")
+    ]

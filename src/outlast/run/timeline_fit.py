@@ -54,4 +54,4 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
         reason = "no other node is left to take over"
     else:
         return
-    raise UnsuitableError(f"after_failover: {reason}", key="heal", hint="give heal a duration, or end")
+    raise UnsuitableError(f"after_failover: {reason}", key="heal", hint="set heal to a duration or to 'end'")

@@ -74,10 +74,12 @@ def error_finding(error: Exception) -> Finding:
     if isinstance(error, ClusterError):
         return Finding("experiment", Verdict.FAIL, error.message)
     if isinstance(error, OutlastError):
-        return Finding("experiment", Verdict.INVALID, f"the tool or its lab failed: {error.message}")
+        return Finding("experiment", Verdict.INVALID, f"Outlast or its lab failed: {error.message}")
     place = traceback.extract_tb(error.__traceback__)[-1]
     where = f"{Path(place.filename).name}, {place.name}, line {place.lineno}"
-    return Finding("experiment", Verdict.INVALID, f"our own fault: {type(error).__name__}: {error} ({where})")
+    return Finding(
+        "experiment", Verdict.INVALID, f"internal error in Outlast: {type(error).__name__}: {error} ({where})"
+    )
 
 
 async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunRequest) -> CodeCheckReport:
@@ -102,7 +104,7 @@ async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunR
         folder = request.new_folder(what.name)
         stored = await store_unjudged(folder, what, findings)
     except (OSError, OutlastError) as error:
-        request.say(f"{what.name}: what it found cannot be stored: {error}")
+        request.say(f"{what.name}: cannot store the results: {error}")
         return report
     return replace(report, store=str(folder), checks=tuple(map(CheckResult.from_document, stored.findings)))
 

@@ -36,5 +36,5 @@ async def test_the_track_record_of_one_system_leaves_out_the_others_weaknesses(
         report = await run_suite(load_suite("track-record"), RunRequest(seed=1, system=system))
     reasons = {member.drill: member.reason for member in report.members if isinstance(member, SkippedReport)}
     assert some <= {name for name, reason in reasons.items() if reason == "it would run"}
-    assert reasons["balancer-loses-primary"] == "it is a weakness of pgpool"
+    assert reasons["balancer-loses-primary"] == "this test applies only to pgpool"
     assert {call.args[0].system for call in asked.call_args_list} == {system}

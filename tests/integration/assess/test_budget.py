@@ -213,15 +213,15 @@ async def test_a_simulation_that_fails_does_not_stop_the_assessment(assess: Asse
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ("", "name the cluster to assess"),
+        ("", "specify the cluster to assess"),
         ("patroni --budget 10s", "--budget: 10 s is too short"),
         ("patroni --rto 0", "must be greater than zero"),
         ("patroni --rpo soon", "neither a number of writes nor a duration"),
         ("patroni --html missing/report.html", "does not exist"),
         ("patroni --html report --junit report", "would be overwritten"),
         ("patroni --set duration=5s", "duration"),
-        ("patroni --executor nowhere", "is not an executor"),
-        ("etcd", "has no failures to assess"),
+        ("patroni --executor nowhere", "unknown executor"),
+        ("etcd", "does not support assessments"),
     ],
 )
 def test_what_cannot_be_honoured_is_refused_before_anything_starts(

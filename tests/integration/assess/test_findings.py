@@ -146,7 +146,7 @@ async def test_an_invalid_run_is_repeated_and_is_neither_a_finding_nor_a_pass(
     assert (result.verdict, result.findings) == ("unknown", ())
     assert [drill.name for drill, _ in labs.runs].count("manager") == 2
     assert "manager" not in [row.name for row in result.tested]
-    assert result.not_tested[0].what == "manager" and "proves nothing" in result.not_tested[0].reason
+    assert result.not_tested[0].what == "manager" and "inconclusive" in result.not_tested[0].reason
 
 
 @pytest.mark.parametrize(("outage_s", "verified"), [(9.0, True), (11.0, False)])

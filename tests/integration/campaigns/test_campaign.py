@@ -120,8 +120,8 @@ async def test_what_the_machine_was_too_busy_for_is_begun_again_and_never_counte
     [cell] = campaign_report(store).cells
     assert max(executor.tries.values()) == TRIES_MAX
     assert cell.runs == 50 and 0 < cell.runs - cell.counted < 10 and cell.failed == 0
-    assert "proved nothing" in cell_columns(cell)[-1]
-    assert any("1 at once from now on" in line for line in said)
+    assert "inconclusive" in cell_columns(cell)[-1]
+    assert any("limiting parallel runs to 1" in line for line in said)
 
 
 async def test_it_ends_at_the_first_failure_or_once_the_rate_is_known(tmp_path: Path) -> None:
@@ -159,7 +159,8 @@ async def test_settings_that_differ_are_told_apart_and_failures_have_their_kinds
     assert found.verdict == "fail" and found.differences[0].rate.is_shown
     assert [group.signature for group in found.cells[0].failures] == ["lost_writes (async)"]
     text = "\n".join(lines_below(found))
-    assert "sync=off against sync=on: failures differ" in text and "outages show no difference" in text
+    assert "sync=off compared with sync=on: failure rates differ" in text
+    assert "downtimes do not differ" in text
 
 
 def test_ten_thousand_runs_are_summarised_within_a_second(tmp_path: Path) -> None:
@@ -255,7 +256,10 @@ async def test_prometheus_sees_runs_as_they_end(tmp_path: Path) -> None:
             store.add(CampaignRun("sync=off", number, 1, "fail", outage_s=3.0))
             text = (await fetch(f"http://127.0.0.1:{port}/metrics", timeout_s=30)).raw.decode()
             assert f'runs_total{{drill="x",settings="sync=off",verdict="fail"}} {number + 1}.0' in text
-        with pytest.raises(UnavailableError, match=f"port {port}"), serving_metrics(port):
+        with (
+            pytest.raises(UnavailableError, match=f"cannot listen on 127.0.0.1:{port}"),
+            serving_metrics(port),
+        ):
             pass
 
 

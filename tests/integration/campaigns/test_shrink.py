@@ -163,5 +163,5 @@ def test_an_unwanted_change_of_leader_can_be_shrunk_and_a_missing_one_cannot() -
         return Mock(findings=[finding], drill={"timeline": [{}]})
 
     assert _blamed(run(0), Path("run")) == run(0).findings
-    with pytest.raises(ConfigError, match="lack of a failover"):
+    with pytest.raises(ConfigError, match="no failover happened"):
         _blamed(run(1), Path("run"))

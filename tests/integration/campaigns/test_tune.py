@@ -74,18 +74,18 @@ def test_what_meets_all_objectives_is_recommended_and_written(tmp_path: Path) ->
 
 def test_values_that_are_listed_are_measured_and_none_may_do() -> None:
     printed = tuned("patroni --rto 30s --tolerate stall=25s --set patroni.ttl=20,40")
-    assert all(words in printed for words in ("misses stall", "misses rto", "no timing"))
+    assert all(words in printed for words in ("misses the stall", "misses the rto", "None of the measured"))
 
 
 @pytest.mark.parametrize(
     ("words", "reason"),
     [
-        ("patroni --tolerate loss=5%", "proves nothing: did not bite"),
-        ("patroni --tolerate stal=5s", "no disturbance stal"),
+        ("patroni --tolerate loss=5%", "was inconclusive: did not bite"),
+        ("patroni --tolerate stal=5s", "unknown disturbance stal"),
         ("patroni --tolerate loss=nan", "above 0"),
         ("patroni --tolerate stall", "above 0"),
         ("pgpool --tolerate dcs=5s", "neither a DCS nor a monitor"),
-        ("streaming", "no manager to tune"),
+        ("streaming", "no cluster manager to tune"),
     ],
 )
 def test_what_cannot_be_measured_is_an_error(words: str, reason: str) -> None:

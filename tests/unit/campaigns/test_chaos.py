@@ -63,13 +63,13 @@ def test_nodes_are_drawn_from_the_cluster_file_and_all_of_them_come_up() -> None
 
 
 def test_an_unknown_scenario_names_those_there_are() -> None:
-    with pytest.raises(ConfigError, match="no scenario earthquake"):
+    with pytest.raises(ConfigError, match="unknown scenario earthquake"):
         chaos_drill("earthquake", 60, 1, CLUSTER)
 
 
 def test_a_scenario_whose_fault_is_missing_is_refused_by_name() -> None:
     for name in set(SCENARIOS) - set(runnable()):
-        with pytest.raises(UnavailableError, match=r"needs the fault \w+, which this version lacks"):
+        with pytest.raises(UnavailableError, match=r"requires the fault \w+, which is not installed"):
             chaos_drill(name, 60, 1, CLUSTER)
 
 
@@ -125,7 +125,7 @@ def test_a_system_without_servers_gets_a_log_and_faults_that_it_can_suffer(syste
 
 
 def test_a_scenario_of_whose_faults_a_system_can_suffer_none_is_refused() -> None:
-    with pytest.raises(UnavailableError, match="raftlog, as it is set up here, can suffer none"):
+    with pytest.raises(UnavailableError, match="none of this scenario's faults apply to this raftlog"):
         chaos_drill("etcd-failure", 60, 1, members("raftlog"))
 
 

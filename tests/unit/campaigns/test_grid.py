@@ -31,7 +31,9 @@ def test_no_cell_is_drawn_twice(draw: int, cells: int) -> None:
     assert len(drawn) == len(set(drawn)) == cells
 
 
-@pytest.mark.parametrize(("sets", "words"), [(MILLIONS, "2000000 combinations"), (["nodes=5..3"], "empty")])
+@pytest.mark.parametrize(
+    ("sets", "words"), [(MILLIONS, "too many combinations: 2000000"), (["nodes=5..3"], "empty")]
+)
 def test_too_many_cells_and_none_are_refused(sets: list[str], words: str) -> None:
     with pytest.raises(ConfigError, match=words):
         grid(sets)

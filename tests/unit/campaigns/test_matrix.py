@@ -41,7 +41,7 @@ def test_a_cell_has_the_median_the_spread_and_the_worst() -> None:
 def test_one_run_over_the_model_is_told() -> None:
     figures = summarise([run(4.0), run(10.5)])
     assert figures.within_model is False
-    assert cell_columns(cell(figures))[-1] == "over its model"
+    assert cell_columns(cell(figures))[-1] == "longer than predicted"
 
 
 def test_a_cell_that_never_ran_has_no_figures_and_says_why() -> None:
@@ -63,7 +63,7 @@ def test_a_stored_matrix_is_read_again_and_anything_else_refused(tmp_path: Path)
 
 @pytest.mark.parametrize(
     ("runs", "said"),
-    [(1, "1 run"), (5, "5 runs: 1.00–5.00"), (6, "95 %: 1.00–6.00"), (100, "95 %: 40.00–61.00")],
+    [(1, "1 run"), (5, "5 runs: 1.00–5.00"), (6, "95% CI: 1.00–6.00"), (100, "95% CI: 40.00–61.00")],
 )
 def test_a_median_comes_with_how_well_it_is_known(runs: int, said: str) -> None:
     assert said in cell_columns(cell(summarise([run(float(seconds)) for seconds in range(1, runs + 1)])))

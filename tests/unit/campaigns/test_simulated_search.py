@@ -195,12 +195,12 @@ def test_a_run_with_a_step_that_had_no_effect_shows_nothing() -> None:
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ("--duration 1m", "--duration: needs --simulate"),
-        ("--replay 7", "--replay: needs --simulate"),
-        ("--runs 1000000", "--runs: is at most 100,000"),
-        ("--simulate --strategy guided", "--strategy: guided does not go with --simulate"),
-        ("--simulate --replay 7 --jobs 2", "--jobs: does not go with --replay"),
-        ("--simulate --replay 7 --seed 2", "--seed: does not go with --replay SEED"),
+        ("--duration 1m", "--duration: requires --simulate"),
+        ("--replay 7", "--replay: requires --simulate"),
+        ("--runs 1000000", "--runs: must be at most 100,000"),
+        ("--simulate --strategy guided", "--strategy: guided cannot be used with --simulate"),
+        ("--simulate --replay 7 --jobs 2", "--jobs: cannot be used with --replay"),
+        ("--simulate --replay 7 --seed 2", "--seed: cannot be used with --replay SEED"),
         ("--simulate --set duration=5s", "unknown cluster setting"),
         ("--simulate --out /etc/passwd", "is not a directory"),
         ("--simulate --system streaming", "streaming does not support simulation"),

@@ -81,7 +81,7 @@ def test_a_title_is_a_plain_sentence(steps: list[ScenarioStep], sentence: str) -
 def test_a_long_title_loses_its_times_and_then_whole_steps() -> None:
     steps = (OFF, KILLED)
     assert scenario_sentence(SPACE, steps, 80) == (
-        "Standby pg-node-2 loses power, then the HA manager on the primary is dead"
+        "Standby pg-node-2 loses power, then the cluster manager on the primary is killed"
     )
     assert scenario_sentence(SPACE, steps, 60) == "Standby pg-node-2 loses power, then 1 more step follows"
 
@@ -160,8 +160,8 @@ def test_the_terminal_shows_the_first_suspects_of_each_kind_and_counts_the_rest(
     monkeypatch.setattr(SimulatedSearch, "run", run)
     monkeypatch.setattr(SimulatedSearch, "result", lambda _self: found)
     out = outlast_in_process("search", "--simulate", "--out", str(tmp_path)).out
-    assert (out.count("suspected  Lost writes: The HA"), out.count("suspected  A node does not")) == (3, 1)
-    assert f"2 more not shown (lost writes: 2). All drills are in {tmp_path};" in out
+    assert (out.count("suspected  Data loss: The cluster"), out.count("suspected  A node does not")) == (3, 1)
+    assert f"2 more not shown (data loss: 2). All drills are in {tmp_path};" in out
     assert (
         len(list(tmp_path.glob("suspect-*.yaml")))
         == len(outlast_in_process("search", "--simulate", "--json").json["suspects"])

@@ -19,7 +19,7 @@ from outlast.hosts.state import labs_folder
         ("drill primary-power-off --system streaming", "not supported by streaming"),
         ("drill primary-partition", "powered off"),
         ("drill by-hand", "powered off"),
-        ("drill alerts", "tests detection"),
+        ("drill alerts", "tests failure detection"),
         ("campaign switchover", "powered off"),
         ("campaign chaos", "chaos"),
         ("matrix --systems streaming,repmgr", "not supported by streaming"),

@@ -23,7 +23,7 @@ DRILL = "duration: 3s\nworkload: {append: {}}\n"
         (DRILL + "timeline: [{at: 1s, fault: none, on: primary}]\n", "unknown fault none"),
         (DRILL + "timeline: [{at: 1s, fault: host_frozen, on: primary, params: {x: 1}}]\n", "x"),
         (DRILL + "checks: {none: 1}\n", "there is no check none"),
-        (DRILL + "needs: [none]\n", "there is no capability none"),
+        (DRILL + "needs: [none]\n", "unknown capability none"),
         (DRILL + "cluster: {sync: none}\n", "must be one of off, on, strict, quorum"),
     ],
 )

@@ -81,7 +81,7 @@ def test_a_deeply_nested_history_is_refused_with_its_line(
 
 def test_a_load_program_that_is_not_there_is_named(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["load", "command", "--", "no-such-program"]) == USAGE
-    assert "there is no program no-such-program" in capsys.readouterr().err
+    assert "program not found: no-such-program" in capsys.readouterr().err
 
 
 def test_a_folder_that_is_closed_to_us_is_no_fault_of_ours(capsys: pytest.CaptureFixture[str]) -> None:

@@ -100,7 +100,7 @@ def test_broken_log_rules_are_skipped_with_a_warning(
 ) -> None:
     (tmp_path / "causes.yaml").write_text(text)
     assert rules_of("store") == ()
-    assert f"log rules are skipped: {tmp_path / 'causes.yaml'}" in caplog.text
+    assert f"skipping invalid log rules: {tmp_path / 'causes.yaml'}" in caplog.text
 
 
 def test_a_machine_check_that_fails_is_reported_and_the_others_run_once(store: Any) -> None:

@@ -32,6 +32,7 @@ from outlast.history.assessment import (
 from outlast.report.assessment import document, html, junit, print_assessment
 from outlast.report.assessment.changes import diff_lines, steps_of
 from outlast.report.assessment.summary import answer
+from outlast.report.assessment.terminal import print_assessment_summary
 from outlast.report.assessment.timeline import draw_timeline
 
 PASSING = failing_assessment(verdict="pass", findings=(), tested=(SWITCHOVER,), recommendation=None)
@@ -75,11 +76,43 @@ def test_the_text_follows_the_order_of_the_report() -> None:
     printed = text(failing_assessment())
     landmarks = [
         "FAIL", "at most 30 s", "2,410 writes [FAIL]", "1. Data loss: confirmed", "by design",
-        "2. Two writers", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
+        "2. Split brain", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
         "Simulated 2,140 scenarios", "gives no verdict", "outlast report -v",
     ]  # fmt: skip
     places = [printed.index(landmark) for landmark in landmarks]
     assert places == sorted(places)
+
+
+def summary_text(assessment: Assessment) -> str:
+    out = io.StringIO()
+    print_assessment_summary(Console(file=out), assessment, "its-name")
+    return out.getvalue()
+
+
+def test_the_summary_has_each_confirmed_finding_the_diff_and_what_it_leaves_out() -> None:
+    printed = summary_text(failing_assessment())
+    landmarks = [
+        "FAIL", "2,410 writes [FAIL]", f"1. Data loss (by design): {LOSS.failure}. Fix: sync=on (verified).",
+        "2. Split brain", "Recommended change", SYNC_DIFF, COMMAND, "1 unconfirmed finding", "1 untested case",
+        "outlast report its-name",
+    ]  # fmt: skip
+    places = [printed.index(landmark) for landmark in landmarks]
+    assert places == sorted(places)
+    assert len(printed.splitlines()) <= 40 and LOSS.replay not in printed
+
+
+def test_the_summary_does_not_pass_a_fix_off_as_verified() -> None:
+    unproved = replace(SYNC, verified=False)
+    findings = (replace(LOSS, remedy=unproved), replace(TWO_WRITERS, remedy=None))
+    printed = summary_text(failing_assessment(findings=findings, recommendation=unproved))
+    assert "(verified)" not in printed
+    assert "Fix: sync=on (NOT verified)" in printed and "No fix was verified." in printed
+
+
+def test_the_summary_of_an_unknown_verdict_gives_the_reasons() -> None:
+    assert "the reason" in summary_text(
+        replace(UNTESTED, not_tested=(UntestedItem("A crash", "the reason"),))
+    )
 
 
 def test_only_commands_are_wider_than_the_terminal_and_diffs_stay_exact() -> None:
@@ -189,7 +222,7 @@ def test_a_note_on_several_downtimes_is_one_footnote() -> None:
 def test_the_same_edit_of_each_nodes_file_is_printed_once() -> None:
     changes = tuple(ConfigChange(name, SYNC_DIFF.replace("patroni.yml", name)) for name in ("a", "b", "c"))
     assessment = failing_assessment(findings=(LOSS,), recommendation=replace(SYNC, changes=changes))
-    assert text(assessment).count("+++ ") == 1 and "Change b and c like a." in text(assessment)
+    assert text(assessment).count("+++ ") == 1 and "Change b and c in the same way as a." in text(assessment)
     assert text(assessment, verbose=True).count("+++ ") == 3
 
 

@@ -17,7 +17,8 @@ from outlast.history.history import History
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import RunReport, run_report
-from outlast.report.terminal import print_run, print_verdict
+from outlast.report.suite_report import SkippedReport, SuiteReport
+from outlast.report.terminal import print_brief, print_run, print_suite_verdict, print_verdict
 
 HOSTILE = "[red]x[/red] [link=file:///etc]\x1b[31m"
 
@@ -127,6 +128,20 @@ def test_prose_is_wrapped_on_a_terminal_only_and_commands_never() -> None:
     assert reason in verdict_of(run)
     narrow = verdict_of(run, Console(width=60, height=25, force_terminal=True, color_system=None))
     assert [line for line in narrow.splitlines() if len(line) > 60] == [f"  Repeat           {command}"]
+
+
+def test_a_suite_counts_each_verdict_and_shows_why_a_test_did_not_pass() -> None:
+    members = (run_of("a", "pass"), report(), run_of("c", "invalid"), SkippedReport("e", "t", "no reason"))
+    console = Console(force_terminal=False)
+    with console.capture() as captured:
+        for member in members:
+            print_brief(console, member)
+        print_suite_verdict(
+            console, SuiteReport("s", "t", "patroni", Verdict.FAIL, None, 1, "", "", 61.27, members)
+        )
+    text = captured.get()
+    assert "FAIL  suite s on patroni: 1 of 3 tests passed, 1 failed, 1 invalid, 1 skipped (61 s)" in text
+    assert "fail  lost_writes: 1 lost" in text and "outlast report store" in text
 
 
 def test_text_from_outside_is_printed_literally() -> None:

@@ -122,7 +122,7 @@ def test_each_limit_gets_one_check_with_its_value_or_is_refused(workload):
         value = {LimitKind.FACT: True, LimitKind.SHARE: 0.77}.get(limit.kind, 77)
         drill = drill_of(workload, **{name: value})
         if workload not in ACCEPTED.get(name, EVERY):
-            with pytest.raises(ConfigError, match=f"checks.{name}: cannot be judged with {workload}"):
+            with pytest.raises(ConfigError, match=f"checks.{name}: cannot be checked with {workload}"):
                 validate_checks(drill)
             continue
         validate_checks(drill)
@@ -168,7 +168,7 @@ async def test_a_run_cannot_pass_when_a_stated_limit_has_no_check(tmp_path):
         load("append"), document, [each for each in checkers if each.name != "outage"], RunStart.now(tmp_path)
     )
     assert result.verdict is Verdict.UNKNOWN
-    assert result.report().check("limits").summary == "these stated limits were not judged: outage_s: 1"
+    assert result.report().check("limits").summary == "these limits were set but not checked: outage_s: 1"
 
 
 @pytest.mark.parametrize(
@@ -176,7 +176,7 @@ async def test_a_run_cannot_pass_when_a_stated_limit_has_no_check(tmp_path):
     [("patroni", "append", "disk_mib_per_day"), ("etcd", "log", "replay_lag_s")],
 )
 def test_a_limit_that_a_system_cannot_measure_is_refused(system, workload, limit):
-    with pytest.raises(UnavailableError, match=f"checks.{limit}: .* not on {system}"):
+    with pytest.raises(UnavailableError, match=f"checks.{limit}: .* not to {system}"):
         check_limits_on(drill_of(workload, **{limit: 1}), load_cluster(system))
 
 

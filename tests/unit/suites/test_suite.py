@@ -73,9 +73,9 @@ async def test_a_suite_that_is_stopped_ends_early_with_what_there_is(tmp_path: P
         report = await running
     assert [member.to_document()["verdict"] for member in shown] == ["pass", "fail", "skipped"]
     assert report.verdict == "fail"
-    assert report.ended == "ended early: interrupted in b"
+    assert report.ended == "ended early: interrupted during b"
     assert (report.ran, report.skipped) == (2, 1)
-    assert "interrupted before its end" in junit(shown)
+    assert "interrupted before it finished" in junit(shown)
 
 
 async def test_a_suite_names_the_systems_that_its_members_ran_on() -> None:

@@ -118,5 +118,5 @@ def test_a_setting_that_a_workload_does_not_know_is_named() -> None:
 
 def test_a_drill_of_transactions_has_one_workload() -> None:
     drill = DrillSpec(workload={"bank": {}, "append": {}})  # type: ignore[dict-item]
-    with pytest.raises(ConfigError, match="a drill to themselves"):
+    with pytest.raises(ConfigError, match="cannot be combined with other workloads"):
         validate_checks(drill)

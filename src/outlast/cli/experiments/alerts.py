@@ -28,10 +28,12 @@ async def drill_alerts(spec: ClusterSpec, request: RunRequest, rules: RuleFile |
 
 def print_alerts(report: AlertReport) -> None:
     """Print what came of each alert, for a person."""
-    say(f"alerts on {report.system}, profile {report.profile}: {report.verdict} in {report.duration_s:.0f} s")
+    say(
+        f"{report.verdict.upper()}  alerts on {report.system} (profile {report.profile}, {report.duration_s:.0f} s)"
+    )
     if report.rules_file is not None:
         _print_own(report)
-        say("Outlast's own alerts, for comparison; they do not count:")
+        say("Outlast's built-in alerts, for comparison (they do not affect the verdict):")
     shown = table("alert", "fired", "delay", "false alarms", "cause")
     for row in report.rows:
         fired = "skipped" if row.skipped else "yes" if row.fired else "NO"
@@ -39,26 +41,26 @@ def print_alerts(report: AlertReport) -> None:
         shown.add_row(row.alert, fired, delay, str(row.false_alarms), literal_text(row.skipped or row.cause))
     OUT.print(shown)
     for event, episode in report.false_alarms:
-        say(f"false alarm: {event.name} while {episode.cause}")
-    say(f"nothing was broken for {report.quiet_s:g} s")
+        say(f"False alarm: {event.name} fired while {episode.cause}")
+    say(f"Watched a healthy cluster for false alarms for {report.quiet_s:.0f} s.")
 
 
 def _print_own(report: AlertReport) -> None:
     """Print what came of the rules of a person's file: first of all which can never fire, and why."""
-    shown = table("rule", "came of it", "why")
+    shown = table("rule", "result", "why")
     for row in report.own:
         lacks = [f"{lack.series}: {lack.words}" for lack in row.lacks]
         causes = [f"{cause}: after {delay_s:.1f} s" for cause, delay_s in row.fired]
         why = {
             "cannot-fire": "; ".join(lacks),
-            "false-alarm": f"{row.false_alarms} times while nothing was broken",
+            "false-alarm": f"false alarms on a healthy cluster: {row.false_alarms}",
             "fired": "; ".join(causes),
-            "not-fired": "no cause of this drill brings it",
-            "constant": "asks for no series",
+            "not-fired": "no fault in this drill triggers it",
+            "constant": "the expression queries no time series",
             "recorded": "a recording rule",
         }[row.state]
         if row.rule.drilled_for_s < row.rule.for_s:
-            why += f" (for: {row.rule.for_s:g}s, drilled as {row.rule.drilled_for_s:g}s)"
+            why += f" (for: {row.rule.for_s:g}s, shortened to {row.rule.drilled_for_s:g}s in this drill)"
         labels = {"cannot-fire": "CAN NEVER FIRE", "false-alarm": "FALSE ALARM"}
         shown.add_row(literal_text(row.rule.name), labels.get(row.state, row.state), literal_text(why))
     OUT.print(shown)

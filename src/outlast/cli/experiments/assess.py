@@ -62,20 +62,33 @@ class AssessOptions(RunOptions):
         "--rto",
         type=Duration(),
         metavar="D",
-        help="The longest outage that you accept. Default: what the manager's own timeouts allow.",
+        help="Maximum acceptable downtime. Default: derived from the cluster manager's timeouts.",
     ),
     click.option(
-        "--rpo", metavar="N|D", help="The data loss that you accept: 100 (writes) or 5s. Default: none."
+        "--rpo",
+        metavar="N|D",
+        help="Maximum acceptable data loss, in writes (100) or as a duration (5s). Default: no loss.",
     ),
     click.option(
-        "--budget", type=Duration(), default="10m", show_default=True, metavar="D", help="The time to spend."
+        "--budget",
+        type=Duration(),
+        default="10m",
+        show_default=True,
+        metavar="D",
+        help="Time limit for the assessment.",
     ),
-    click.option("--no-simulate", is_flag=True, help="Try only the standard failures and known weaknesses."),
     click.option(
-        "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to F as a page."
+        "--no-simulate",
+        is_flag=True,
+        help="Skip the simulation; test only the standard failures and known weaknesses.",
+    ),
+    click.option(
+        "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to this HTML file."
     ),
     junit_option,
-    click.option("--system", metavar="NAME", help="The cluster manager, if the files leave it open."),
+    click.option(
+        "--system", metavar="NAME", help="The cluster manager, if it cannot be detected from the files."
+    ),
     click.option("--nodes", type=click.IntRange(1, 32), metavar="N", help="Override the number of nodes."),
     click.option("--cluster", metavar="NAME", help="The cluster to assess, if the files describe several."),
     click.option(
@@ -86,7 +99,7 @@ class AssessOptions(RunOptions):
         help="Input format; detected by default.",
     ),
     profile_option,
-    click.option("sets", "--set", multiple=True, metavar="KEY=VALUE", help="Override a key of the cluster."),
+    click.option("sets", "--set", multiple=True, metavar="KEY=VALUE", help="Override a cluster setting."),
     bin_option,
     executor_option,
     jobs_option,
@@ -95,15 +108,16 @@ class AssessOptions(RunOptions):
 )
 @asynchronous
 async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
-    """Find what breaks your cluster, prove it on a real one, and verify a fix.
+    """Find the failures that break your configuration, reproduce them in a lab, and verify a fix.
 
-    Give your own files (anything that import reads), a cluster file, a preset or an attached cluster. All experiments
-    run on local copies of the configuration. Ctrl-C ends early and reports the findings so far.
+    Pass your configuration files (any format that ``outlast import`` reads), a cluster file, a preset or an attached
+    cluster. All experiments run on local copies of the configuration. Press Ctrl-C to stop early and see the findings
+    so far. Add -v for the full report.
     """
     started_ns = now_ns()
     if not sources:
         raise ConfigError(
-            "name the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
+            "specify the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
             hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni",
         )
     objectives = read_objectives(options.rto, options.rpo)
@@ -139,7 +153,11 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         simulations = BatchExecutor(options.jobs, store / "runs") if options.executor == LOCAL else labs
         assessment = await assessor.run(store, labs, simulations)
     code = show_assessment(
-        assessment, html_file=options.html_file, junit_file=options.junit_file, as_json=options.as_json
+        assessment,
+        html_file=options.html_file,
+        junit_file=options.junit_file,
+        as_json=options.as_json,
+        brief=True,
     )
     return INTERRUPTED if assessment.ended == "interrupted" else code
 
@@ -157,7 +175,9 @@ def _check_outputs(sources: tuple[str, ...], options: AssessOptions) -> None:
         if file is None:
             continue
         if (path := Path(file).resolve()) in taken:
-            raise ConfigError(f"{file} is given twice, and would be overwritten", key=option)
+            raise ConfigError(
+                f"{file} is already used as an input or output, and would be overwritten", key=option
+            )
         taken.add(path)
 
 

@@ -18,13 +18,13 @@ dsn_option = click.option(
     "--dsn",
     multiple=True,
     metavar="DSN",
-    help="Run on a cluster of your own, in a schema that is dropped afterwards. Repeat it to add Patroni's URL.",
+    help="Run on an existing cluster, in a temporary schema. Repeat the option to add Patroni's URL.",
 )
 allow_option = click.option(
     "--allow",
     multiple=True,
     metavar="WHAT",
-    help="What may be done to a cluster of your own: load, switchover, faults=NAME,…",
+    help="Actions to allow on the --dsn cluster: load, switchover, faults=NAME,…",
 )
 
 
@@ -35,10 +35,14 @@ def attaching(command: Command) -> Command:
     async def call(options: RunOptions, **arguments: object) -> int:
         if not options.dsn:
             if options.allow:
-                raise ConfigError("needs --dsn", key="--allow", hint="outlast attach LAB --allow WHAT")
+                raise ConfigError(
+                    "requires --dsn",
+                    key="--allow",
+                    hint="for an attached cluster, run 'outlast attach LAB --allow WHAT'",
+                )
             return await command(options=options, **arguments)
         if options.lab is not None or options.system is not None:
-            raise ConfigError("names the cluster, so --lab and --system cannot", key="--dsn")
+            raise ConfigError("cannot be used with --lab or --system", key="--dsn")
         from outlast.plugins.attached.attachment import attached_briefly
         from outlast.plugins.attached.discovery import discover
         from outlast.plugins.attached.spec import parse_grants

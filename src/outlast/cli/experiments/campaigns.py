@@ -83,7 +83,9 @@ class UntilParam(ValueType[Until]):
                 return Until(OPEN_RUNS, within=within)
         except ValueError as error:
             self.fail(f"{value}: {error}", param, context)
-        return self.fail(f"{value} is none of fail, ci=5% (0 to 50) and time=2h", param, context)
+        return self.fail(
+            f"expected a value like fail, ci=5% (below 50%) or time=2h, got {value}", param, context
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,50 +116,77 @@ class CampaignOptions(RunOptions):
     click.option(
         "--runs",
         type=click.IntRange(1, RUNS_MAX),
-        help=f"Of each setting; {RUNS}, or {OPEN_RUNS} with --until.",
+        help=f"Number of runs for each combination of settings. Default: {RUNS}, or {OPEN_RUNS} with --until.",
     ),
     executor_option,
     jobs_option,
     click.option(
         "--reuse-labs",
         is_flag=True,
-        help="Reset and reuse the lab of a run that passed. A failure there is repeated on a fresh lab.",
+        help="Reset and reuse the lab after a run passes. A run that fails in a reused lab is repeated in a new one.",
     ),
     click.option(
         "--until",
         type=UntilParam(),
         metavar="END",
-        help="End earlier: fail (at the first failure), ci=5% (each rate is known to so much), time=2h.",
+        help="Stop early: fail (at the first failure), ci=5% (when each failure rate is known to within 5 points) or "
+        "time=2h.",
     ),
-    seed_option("Of the first run of each setting; the next has one more.", top=2**62),
-    click.option("--resume", is_flag=True, help="Go on with the last campaign of the same words."),
-    click.option("--system", metavar="S,...", help="Presets or cluster files; the drill's own by default."),
+    seed_option("Seed for the first run of each combination; each further run adds 1.", top=2**62),
+    click.option(
+        "--resume", is_flag=True, help="Resume the most recent campaign that had the same arguments."
+    ),
+    click.option(
+        "--system",
+        metavar="S,...",
+        help="Presets or cluster files to run on. Default: the one that the drill specifies.",
+    ),
     profile_option,
     runtime_option,
     image_option,
     bin_option,
     route_option,
-    click.option("--duration", type=Duration(), metavar="D", help=f"Of each load; of chaos {CHAOS_S:g}s."),
+    click.option(
+        "--duration",
+        type=Duration(),
+        metavar="D",
+        help=f"Duration of the workload in each run. Default: the drill's duration, or {CHAOS_S:g}s for chaos.",
+    ),
     fast_forward_option,
     set_option,
     click.option(
-        "--draw", type=click.IntRange(1, CELLS_MAX), metavar="N", help="Run a sample of N combinations."
+        "--draw",
+        type=click.IntRange(1, CELLS_MAX),
+        metavar="N",
+        help="Run a random sample of N combinations.",
     ),
-    click.option("--html", "html_file", type=OutputFile(), metavar="FILE", help="Keep a page up to date."),
     click.option(
-        "--metrics-port", type=click.IntRange(1, 65535), help="Serve progress to Prometheus on 127.0.0.1."
+        "--html",
+        "html_file",
+        type=OutputFile(),
+        metavar="FILE",
+        help="Write an HTML report to this file, and update it after each run.",
+    ),
+    click.option(
+        "--metrics-port",
+        type=click.IntRange(1, 65535),
+        help="Serve Prometheus metrics about progress on this port of 127.0.0.1.",
     ),
     json_option,
 )
 @asynchronous
 async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
-    """Run drills, or chaos, many times, several at once: how often do they fail, and why?
+    """Run drills or chaos many times in parallel, to measure how often they fail and why.
 
-    --set and --system with several values (sync=on,off) run each of them, and say whether they differ. What the machine
-    was too busy for is begun again and never counted. The result is stored: ``outlast report``.
+    If --set or --system has several values (sync=on,off), the campaign runs each combination and reports whether the
+    results differ. A run that is disturbed by an overloaded machine is retried and not counted. Use ``outlast report``
+    to see the result again later.
     """
     if what[0] == CHAOS and options.fast_forward:
-        raise ConfigError("does not go with chaos, which may draw no power-off", key="--fast-forward")
+        raise ConfigError(
+            "cannot be used with chaos, because a random plan may not include a power-off",
+            key="--fast-forward",
+        )
     (plan, drills_planned), page, code = _plan(what, options), options.html_file, None
     async with contextlib.AsyncExitStack() as stack:
         executor_for = await stack.enter_async_context(executors(options.executor, options.jobs))
@@ -183,7 +212,7 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
         else:
             executor = executor_for(store.stores)
         try:
-            say(f"{len(store.runs)} runs are there; {executor.places} at once")
+            say(f"finished runs so far: {len(store.runs)}; parallel runs: {executor.places}")
             await Campaign(store, executor, options.end(), say).run()
         except asyncio.CancelledError:
             code = INTERRUPTED
@@ -195,7 +224,7 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
     else:
         print_campaign(OUT, report)
     if code is not None:
-        ERR.print(literal_text("interrupted; the same command with --resume goes on"))
+        ERR.print(literal_text("interrupted; run the same command with --resume to continue"))
     return EXIT_CODES[report.verdict] if code is None else code
 
 
@@ -263,14 +292,14 @@ def _check_reuse(cells: Sequence[tuple[DrillSpec, ClusterSpec]], options: Campai
         raise ConfigError("works with the local executor only", key="--reuse-labs")
     reasons = [reuse_obstacle(spec, faults_of(drill)) for drill, spec in cells]
     if all(reasons):
-        reason = next(filter(None, reasons), "chaos may draw faults that leave traces in a lab")
+        reason = next(filter(None, reasons), "chaos may inject faults that leave a lab permanently changed")
         raise ConfigError(reason, key="--reuse-labs", hint="run it without --reuse-labs")
 
 
 def _scenario(words: Sequence[str]) -> str:
     name = " ".join(words) or "all"
     if name not in {*SCENARIOS, *ALIASES}:
-        raise ConfigError(f"there is no scenario {name}", hint=did_you_mean(name, SCENARIOS))
+        raise ConfigError(f"unknown scenario {name}", hint=did_you_mean(name, SCENARIOS))
     return ALIASES.get(name, name)
 
 
@@ -278,14 +307,15 @@ def _drills(what: Sequence[str], options: CampaignOptions) -> tuple[list[str], C
     """Return the drills that are meant. A suite stands for its drills, and adds its cluster to the options."""
     if drills.ALERTS in what:
         raise ConfigError(
-            f"{drills.ALERTS} cannot be run in a campaign", hint="name drills, a suite, or chaos"
+            f"{drills.ALERTS} cannot be run in a campaign", hint="specify other drills, a suite, or chaos"
         )
     if len(what) > 1 or what[0] not in set(suite_names()).difference(*drill_suites().values()):
         return [*map(_from_anywhere, dict.fromkeys(what))], options
     suite = load_suite(what[0])
     if not suite.drills:
         raise ConfigError(
-            f"the suite {suite.name} has no drills", hint=f"outlast suite {suite.name} runs its checks"
+            f"the suite {suite.name} has no drills",
+            hint=f"use 'outlast suite {suite.name}' to run its checks",
         )
     return [*suite.drills], replace(
         options, system=options.system or suite.system, sets=(*suite.settings, *options.sets)
@@ -308,7 +338,8 @@ def _last(plan: CampaignPlan) -> CampaignStore:
         if store.plan.digest == plan.digest:
             return store
     raise UnavailableError(
-        f"no campaign of {plan.drill} with these settings is stored", hint="begin one without --resume"
+        f"found no stored campaign of {plan.drill} with these settings",
+        hint="omit --resume to start a new campaign",
     )
 
 

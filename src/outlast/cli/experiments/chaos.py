@@ -54,7 +54,7 @@ def _log(folder: Path) -> TextIO:
         return (folder / f"chaos_test_{timestamp()}.log").open("w", buffering=1)
     except OSError as error:
         raise ConfigError(
-            f"cannot be written to: {error.strerror or error}", key="--log-dir", file=str(folder)
+            f"cannot write to this directory: {error.strerror or error}", key="--log-dir", file=str(folder)
         ) from error
 
 
@@ -76,9 +76,9 @@ class ChaosOptions(RunOptions):
         type=Duration(),
         default="300s",
         show_default=True,
-        help="How long the load runs.",
+        help="Duration of the workload.",
     ),
-    seed_option("Repeat the plan of an earlier run."),
+    seed_option("Random seed. Reuse the seed of an earlier run to repeat its faults."),
     click.option("--system", metavar="S", show_default=USUAL, help="Preset or cluster file."),
     profile_option,
     runtime_option,
@@ -90,7 +90,7 @@ class ChaosOptions(RunOptions):
         "log_folder",
         type=click.Path(path_type=Path, file_okay=False),
         default=Path(),
-        help="Folder for chaos_test_<time>.log; the current one by default.",
+        help="Directory for chaos_test_<time>.log. Default: the current directory.",
     ),
     route_option,
     junit_option,
@@ -102,10 +102,11 @@ class ChaosOptions(RunOptions):
 )
 @asynchronous
 async def chaos(scenario: str, options: ChaosOptions) -> int:
-    """Inject random faults under load, heal them, and check the result. The seed repeats a run.
+    """Inject random faults under load, heal them, and check the result.
 
-    SCENARIO: all (also called run), random-node, primary-failure, network-partition, network-delay, cascading,
-    etcd-failure (also called members) or sustained-load; health injects nothing.
+    SCENARIO is all (alias: run), random-node, primary-failure, network-partition, network-delay, cascading,
+    etcd-failure (alias: members), sustained-load, or health, which injects no faults. Use --seed to repeat a run, and
+    -v for the full report.
     """
     scenario = ALIASES.get(scenario, scenario)
     as_it_is(options.lab, options.system is not None, options.overrides())
@@ -161,7 +162,7 @@ async def _run(scenario: str, options: ChaosOptions, request: RunRequest) -> Run
     """Draw the drill, tell its plan, and run it; what cannot be drawn is refused before a lab is made."""
     planned, spec = plan(scenario, options.duration_s, options, request.overrides)
     for step in planned.plan:
-        request.say(f"plan: {step.at_s:g} s {step.fault} on {step.on}, healed {step.heal}")
+        request.say(f"plan: {step.at_s:g} s {step.fault} on {step.on}, heal: {step.heal}")
     async with request.cluster(spec, f"chaos-{scenario}") as cluster:
         return await run_drill(cluster, prepare_drill(planned, cluster), request)
 

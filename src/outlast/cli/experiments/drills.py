@@ -82,12 +82,12 @@ class DrillOptions(RunOptions):
         "--alerts",
         "rules_file",
         metavar="F",
-        help="For the alerts drill: your own Prometheus rule file to test.",
+        help="Prometheus rule file to test (alerts drill only).",
     ),
     click.option(
         "--system",
         metavar="S",
-        help="The preset to run on, or a cluster file; the drill's own or patroni by default.",
+        help="Preset or cluster file to run on. Default: the one that the drill specifies, or patroni.",
     ),
     profile_option,
     runtime_option,
@@ -102,35 +102,44 @@ class DrillOptions(RunOptions):
     lab_option,
     dsn_option,
     allow_option,
-    click.option("--dry-run", is_flag=True, help="Print what would be done where on an attached cluster."),
+    click.option(
+        "--dry-run",
+        is_flag=True,
+        help="Show what would be done to each node of an attached cluster, without doing it.",
+    ),
     webhook_option,
     set_option,
-    click.option("--tap", is_flag=True, help="Print each check in the Test Anything Protocol."),
+    click.option("--tap", is_flag=True, help="Print the checks in Test Anything Protocol (TAP) format."),
     json_option,
 )
 @asynchronous
 @attaching
 async def drill(names: Sequence[str], options: DrillOptions) -> int:
-    """Run drills and print their verdicts. Each gets a fresh lab, unless --lab names a running one.
+    """Run drills and print their verdicts.
 
-    The drill by-hand injects nothing: it waits for you to break something, and judges that. A FILE.pgaf is one
-    of pg_auto_failover's test specifications.
+    Each drill gets a new lab, unless --lab names a running one. Add -v for the full report.
+
+    The by-hand drill injects no faults: it waits for you to break something, and then checks the result. A FILE.pgaf is
+    a pg_auto_failover test specification.
     """
     overrides = options.overrides(route=options.route, duration=options.duration)
     for_cluster, _ = split_overrides(overrides)
     as_it_is(options.lab, options.system is not None, for_cluster)
     if options.tap and (options.as_json or options.dry_run or ALERTS in names):
-        raise ConfigError(f"does not go with --json, --dry-run or the drill {ALERTS}", key="--tap")
+        raise ConfigError(f"cannot be used with --json, --dry-run or the {ALERTS} drill", key="--tap")
     if suffix := next(filter(None, map(format_of, names)), None):
         return _conclude(await _foreign(names, suffix, options), options)
     if options.dry_run:
         return await _dry_run(names, options, overrides)
     if ALERTS in names:
         if len(names) > 1:
-            raise ConfigError(f"{ALERTS} is a drill of its own kind", hint="run it alone")
+            raise ConfigError(
+                f"the {ALERTS} drill cannot be combined with other drills",
+                hint="run it in a separate command",
+            )
         return await _alerts(options, for_cluster)
     if options.rules_file is not None:
-        raise ConfigError(f"goes with the drill {ALERTS} alone", key="--alerts")
+        raise ConfigError(f"can be used only with the {ALERTS} drill", key="--alerts")
     planned = [plan(name, options, overrides) for name in names]
     reports = []
     for name, (ready, spec) in zip(names, planned, strict=True):
@@ -188,13 +197,13 @@ def _located(error: ConfigError, drill: DrillSpec, document: Document) -> Config
 async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[CodeCheckReport]:
     if any(format_of(name) != suffix for name in names):
         raise ConfigError(
-            f"{suffix} files do not go with other drills", hint="run them by a command of their own"
+            f"{suffix} files cannot be combined with other drills", hint="run them in a separate command"
         )
     programs = tuple(text for text in options.sets if text.startswith(("bin.", "version=")))
     if replace(options, tap=False, as_json=False, junit_file=None) != DrillOptions(
         options.seed, sets=programs
     ):
-        hint = "it takes --bin, --set version=N, --tap, --json and --junit"
+        hint = "use only --bin, --set version=N, --tap, --json and --junit with it"
         raise ConfigError(f"a {suffix} file describes its own cluster", hint=hint)
     runs = [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
     reports = []
@@ -228,9 +237,11 @@ async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
     from outlast.plugins.monitoring.rule_file import read_rule_file
 
     if options.junit_file is not None:
-        raise ConfigError(f"--junit does not go with {ALERTS}", hint="its findings are in --json")
+        raise ConfigError(f"--junit cannot be used with the {ALERTS} drill", hint="use --json instead")
     if options.fast_forward:
-        raise ConfigError(f"does not go with {ALERTS}, which tests detection", key="--fast-forward")
+        raise ConfigError(
+            f"cannot be used with the {ALERTS} drill, which tests failure detection", key="--fast-forward"
+        )
     if options.lab is not None:
         lookup.open_lab(options.lab)  # refuses a cluster that is not ours
     rules = None if options.rules_file is None else read_rule_file(options.rules_file)

@@ -22,12 +22,12 @@ executor_option = click.option(
     "--executor",
     default=LOCAL,
     metavar="WHERE",
-    help="local (the default), or a Dask scheduler: dask://HOST:PORT, dask+tls://HOST:PORT.",
+    help="Where to run: local (the default), or a Dask scheduler at dask://HOST:PORT or dask+tls://HOST:PORT.",
 )
 jobs_option = click.option(
     "--jobs",
     type=click.IntRange(1, 1000),
-    help="Runs at once. Default: as many as this machine turns out to carry, or what the Dask workers offer.",
+    help="Number of parallel runs. Default: adjusted to this machine's load, or the capacity of the Dask workers.",
 )
 
 
@@ -40,7 +40,7 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     scheme, _, address = where.partition("://")
     if scheme not in _DASK_SCHEMES or not address:
         raise ConfigError(
-            f"{where!r} is not an executor", key="--executor", hint="local, or dask://HOST:PORT"
+            f"unknown executor {where!r}", key="--executor", hint="use local or dask://HOST:PORT"
         )
     require("dask")
     from outlast.experiments.campaigns.dask_executor import DaskExecutor, connected

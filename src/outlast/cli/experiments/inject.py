@@ -60,20 +60,22 @@ class InjectOptions(RunOptions):
         multiple=True,
         required=True,
         metavar="TARGET",
-        help="primary, one-standby, zone:a, link:a-b, …, or a node. Repeat it, or use commas, for several.",
+        help="Target: a node name, primary, one-standby, zone:a, link:a-b, … Repeat the option or use commas for "
+        "several.",
     ),
     lab_option,
-    click.option("--set", "sets", multiple=True, metavar="PARAM=VALUE", help="A parameter of the fault."),
-    click.option("--for", "hold_s", type=Duration(), help="Wait this long, then heal it."),
+    click.option("--set", "sets", multiple=True, metavar="PARAM=VALUE", help="Set a parameter of the fault."),
+    click.option("--for", "hold_s", type=Duration(), help="Heal the fault after this duration."),
     fast_forward_option,
-    seed_option("Repeat the choices of an earlier injection."),
+    seed_option("Random seed. Reuse the seed of an earlier injection to repeat its random choices."),
     json_option,
 )
 @asynchronous
 async def inject(name: str, options: InjectOptions) -> int:
-    """Inject a fault into a running lab and check that it took effect. It lasts until ``outlast heal``.
+    """Inject a fault into a running lab, and check that it took effect.
 
-    On an attached cluster no fault outlives the command: it lasts 30 s, or as long as --for says.
+    The fault lasts until you run ``outlast heal``. On an attached cluster, it is always healed before the command
+    exits: after 30 s, or after the duration that you set with --for.
     """
     target, hold_s = join_targets(options.targets), options.hold_s
     cluster = lookup.attach(options.lab, lookup.LOOK)
@@ -86,7 +88,7 @@ async def inject(name: str, options: InjectOptions) -> int:
         try:
             code = await _inject(cluster, injections, name, target, options)
             if code == 0:
-                click.echo(f"healing in {hold_s or HOLD_S:g} s, or at Ctrl-C", err=True)
+                click.echo(f"healing in {hold_s or HOLD_S:g} s; press Ctrl-C to heal now", err=True)
                 await asyncio.sleep(hold_s or HOLD_S)
         finally:
             await injections.heal_all()
@@ -130,7 +132,7 @@ async def _inject(
 async def heal(lab: str | None, wait: float, as_json: bool) -> int:
     """Heal all faults in a lab and wait until the cluster is healthy.
 
-    Any stopped server on a powered host is started again, whatever stopped it.
+    This also starts every stopped server whose host is powered on, regardless of why it stopped.
     """
     cluster = lookup.attach(lab, lookup.LOOK)
     healed, failed = await (
@@ -155,8 +157,9 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
         for injection in healed:
             say(f"healed {injection.fault} on {', '.join(injection.targets)}")
         say(
-            f"{len(healed)} healed, {len(failed)} not"
-            + ("" if whole_s is None else f"; whole after {whole_s} s")
+            f"faults healed: {len(healed)}"
+            + (f"; not healed: {len(failed)}" if failed else "")
+            + ("" if whole_s is None else f"; the cluster was healthy after {whole_s:.1f} s")
         )
     return HostError.exit_code if failed else 0
 
@@ -173,7 +176,7 @@ async def _recover(cluster: Cluster) -> tuple[list[Injection], list[str]]:
 def _setting(text: str) -> tuple[str, JSON]:
     name, sign, value = text.partition("=")
     if not sign:
-        raise ConfigError(f"{text!r} is not PARAM=VALUE", key="--set")
+        raise ConfigError(f"expected PARAM=VALUE, got {text!r}", key="--set")
     return name, parse_value(value, place=f"--set {text}")
 
 

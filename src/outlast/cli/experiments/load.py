@@ -83,36 +83,46 @@ class LoadOptions(RunOptions):
     LoadOptions,
     lab_option,
     dsn_option,
-    click.option("--duration", type=Duration(), default="30s", show_default=True),
-    click.option("--clients", type=click.IntRange(1, 1000), default=8, show_default=True),
+    click.option(
+        "--duration", type=Duration(), default="30s", show_default=True, help="Duration of the workload."
+    ),
+    click.option(
+        "--clients",
+        type=click.IntRange(1, 1000),
+        default=8,
+        show_default=True,
+        help="Number of concurrent clients.",
+    ),
     route_option,
-    click.option("--rate", metavar="R", help="Operations per second (500/s); unlimited by default."),
+    click.option("--rate", metavar="R", help="Operations per second, such as 500/s. Default: unlimited."),
     seed_option(),
     click.option(
         "--bootstrap",
         metavar="HOST:PORT,…",
-        help="Use your own cluster instead of a lab; for workloads log and kv.",
+        help="Run against an existing cluster at these addresses instead of a lab (log and kv workloads only).",
     ),
     click.option(
         "--protocol",
         type=click.Choice(PROTOCOLS),
-        help="Protocol for --bootstrap: kafka for log and etcd for kv by default.",
+        help="Protocol to use with --bootstrap. Default: kafka for the log workload, etcd for kv.",
     ),
     click.option(
-        "--topic", metavar="T", help="With --bootstrap: an empty topic or key prefix; a new one by default."
+        "--topic", metavar="T", help="Empty topic or key prefix to use with --bootstrap. Default: a new one."
     ),
     click.option(
-        "--client-config", metavar="FILE", help="With --bootstrap: TLS and SASL, as librdkafka properties."
+        "--client-config",
+        metavar="FILE",
+        help="File of librdkafka properties for TLS and SASL, to use with --bootstrap.",
     ),
     json_option,
 )
 @asynchronous
 @attaching
 async def load(workload: str, argv: Sequence[str], options: LoadOptions) -> int:
-    """Run a workload on a running lab, without faults, and check its history.
+    """Run a workload on a running lab without faults, and check its history.
 
-    The workload command runs a PROGRAM of yours, with the connection settings in its environment.
-    With --bootstrap it runs against any cluster that speaks the Kafka protocol (log) or etcd's (kv and log).
+    The workload named "command" runs your own PROGRAM, with the connection settings in its environment. With
+    --bootstrap, the log workload runs against any Kafka or etcd cluster, and the kv workload against any etcd cluster.
     """
     _check(workload, argv, options)
     try:
@@ -144,22 +154,26 @@ def _check(workload: str, argv: Sequence[str], options: LoadOptions) -> None:
     """Raise ConfigError or UsageError for options that make no sense together."""
     parameters = getattr(WORKLOADS.get(workload), "parameters", ())
     if argv and all(parameter.name != "argv" for parameter in parameters):
-        raise click.UsageError(f"{workload} takes no program; outlast load command -- PROGRAM… runs one")
+        raise click.UsageError(
+            f"the {workload} workload does not run a program; use 'outlast load command -- PROGRAM…'"
+        )
     external = given(
         ("--protocol", options.protocol),
         ("--topic", options.topic),
         ("--client-config", options.client_config),
     )
     if options.bootstrap is None and external:
-        raise ConfigError("means nothing without --bootstrap", key=external[0])
+        raise ConfigError("requires --bootstrap", key=external[0])
     if options.bootstrap is not None and options.lab is not None:
-        raise ConfigError("is a cluster of your own, and --lab one of Outlast's", key="--bootstrap")
+        raise ConfigError("cannot be used with --lab", key="--bootstrap")
     if options.bootstrap is not None and options.route is not None:
-        raise ConfigError("is a way through a lab, and --bootstrap has none", key="--route")
+        raise ConfigError("cannot be used with --bootstrap, because routes exist only in labs", key="--route")
     if workload not in WORKLOADS:
-        raise ConfigError(f"there is no workload {workload}", hint=did_you_mean(workload, sorted(WORKLOADS)))
+        raise ConfigError(f"unknown workload {workload}", hint=did_you_mean(workload, sorted(WORKLOADS)))
     if argv and shutil.which(argv[0]) is None:
-        raise ConfigError(f"there is no program {argv[0][:200]}", hint="a path, or a name found on PATH")
+        raise ConfigError(
+            f"program not found: {argv[0][:200]}", hint="specify a path, or the name of a program on PATH"
+        )
 
 
 async def _load_external(
@@ -168,9 +182,9 @@ async def _load_external(
     protocol = options.protocol or DEFAULT_PROTOCOL.get(spec.name)
     if protocol is None:
         raise ConfigError(
-            f"{spec.name} needs a lab: it speaks PostgreSQL's protocol",
+            f"the {spec.name} workload uses the PostgreSQL protocol, so it requires a lab",
             key="--bootstrap",
-            hint=f"from outside: {', '.join(DEFAULT_PROTOCOL)}",
+            hint=f"use one of these workloads with --bootstrap: {', '.join(DEFAULT_PROTOCOL)}",
         )
     there = ExternalEndpoint(addresses, protocol, options.topic or "", options.client_config or "")
     return await load_external(there, spec, options.duration, request)
@@ -179,7 +193,7 @@ async def _load_external(
 async def _load_lab(spec: WorkloadSpec, options: LoadOptions, request: RunRequest) -> RunResult:
     drill = DrillSpec(
         name=f"load-{spec.name}",
-        title=f"Load: {spec.name}, and no fault",
+        title=f"Run the {spec.name} workload without faults",
         workload={spec.name: spec},
         duration_s=options.duration,
         route=options.route,

@@ -53,33 +53,46 @@ class MatrixOptions(RunOptions):
     click.option(
         "--systems",
         metavar="S,…",
-        help="Presets or cluster files. Without --lab: every system of PostgreSQL servers.",
+        help="Presets or cluster files to compare. Default: all PostgreSQL systems, unless --lab is set.",
     ),
-    click.option("--lab", metavar="L", help="A lab that is up or attached, beside the systems."),
+    click.option(
+        "--lab", metavar="L", help="Include a running lab or an attached cluster in the comparison."
+    ),
     click.option(
         "--drills",
         metavar="D,…",
         default="primary-power-off,postgres-kill,switchover",
         show_default=True,
-        help="Drills, by name or file.",
+        help="Drills to run, by name or file.",
     ),
     click.option(
-        "--profiles", metavar="P,…", default="default,fast", show_default=True, help="Timing profiles."
+        "--profiles",
+        metavar="P,…",
+        default="default,fast",
+        show_default=True,
+        help="Timing profiles to compare.",
     ),
     click.option(
-        "--runs", type=click.IntRange(1, RUNS_MAX), default=1, show_default=True, help="Runs per cell."
+        "--runs",
+        type=click.IntRange(1, RUNS_MAX),
+        default=1,
+        show_default=True,
+        help="Number of runs for each combination.",
     ),
-    seed_option("Of the first run of each cell; the next has one more.", top=2**62),
-    click.option("--html", "html_file", metavar="FILE", help="Also write it as one self-contained web page."),
+    seed_option("Seed for the first run of each combination; each further run adds 1.", top=2**62),
+    click.option(
+        "--html", "html_file", metavar="FILE", help="Also write the results to this self-contained HTML file."
+    ),
     fast_forward_option,
     set_option,
     json_option,
 )
 @asynchronous
 async def matrix(options: MatrixOptions) -> int:
-    """Run the same drills on each system and profile, and compare the outages with each manager's timeouts.
+    """Run the same drills on several systems and profiles, and compare their downtime.
 
-    Each run of a system has a fresh lab. A cell that cannot run says why. The result is stored: ``outlast report``.
+    Each run gets a new lab. The table shows the measured downtime next to the downtime that the cluster manager's
+    timeouts predict, and gives the reason for each skipped combination. Use ``outlast report`` to see it again later.
     """
     for_cluster, _for_drill = split_overrides(options.sets)  # a key that is none is refused first
     if options.systems is None:
@@ -91,7 +104,7 @@ async def matrix(options: MatrixOptions) -> int:
     profiles = _names(options.profiles, "--profiles")
     for profile in profiles:
         if profile not in PROFILES:
-            raise ConfigError(f"there is no profile {profile}", key="--profiles", hint=", ".join(PROFILES))
+            raise ConfigError(f"unknown profile {profile}", key="--profiles", hint=", ".join(PROFILES))
     asked = _default_systems() if options.systems is None and options.lab is None else options.systems
     systems = ([LAB + options.lab] if options.lab else []) + (
         [] if asked is None else _names(asked, "--systems")
@@ -127,10 +140,10 @@ def _default_systems() -> str:
 def _names(text: str, option: str) -> list[str]:
     names = [name.strip() for name in text.split(",")]
     if not all(names):
-        raise ConfigError("names nothing between two commas", key=option)
+        raise ConfigError("the list contains an empty name", key=option)
     twice = sorted({name for name in names if names.count(name) > 1})
     if twice:
-        raise ConfigError(f"names {', '.join(twice)} twice", key=option)
+        raise ConfigError(f"lists {', '.join(twice)} twice", key=option)
     return names
 
 

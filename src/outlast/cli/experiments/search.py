@@ -13,7 +13,7 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
-from outlast.cli.console import Reporter
+from outlast.cli.console import OUT, Reporter
 from outlast.cli.experiments.executors import executor_option, executors, jobs_option
 from outlast.cli.experiments.search_options import SearchOptions
 from outlast.cli.failure import INTERRUPTED
@@ -27,13 +27,16 @@ from outlast.cli.options import (
     seed_option,
     set_option,
 )
-from outlast.cli.output import EXIT_CODES, print_json, run_async, say
+from outlast.cli.output import EXIT_CODES, print_json, run_async
 from outlast.clusters.lifecycle import dry_lab
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
 from outlast.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
+from outlast.history.wording import plural
 from outlast.hosts.state import new_run_folder, runs_folder
 from outlast.registry import default_system
+from outlast.report.lines import Lines
+from outlast.run.lookup import run_reference
 
 REAL_RUNS_MAX: Final = 100_000
 SIMULATED_RUNS_MAX: Final = 1_000_000_000
@@ -52,35 +55,42 @@ class OutputDirectory(OutputFile):
 @click.command()
 @collect(
     SearchOptions,
-    click.option("--system", metavar="S", help="Preset or cluster file; patroni by default."),
+    click.option("--system", metavar="S", help="Preset or cluster file. Default: patroni."),
     profile_option,
     bin_option,
     set_option,
-    click.option("--simulate", is_flag=True, help="Search in virtual time, and propose drills. No verdict."),
+    click.option(
+        "--simulate",
+        is_flag=True,
+        help="Search a simulated cluster and propose drills. A simulation gives no verdict.",
+    ),
     click.option(
         "--runs",
         type=click.IntRange(1, SIMULATED_RUNS_MAX),
         default=30,
-        help="At most so many runs: 30 by default, or with --simulate as many as fit into --duration.",
+        help="Maximum number of runs. Default: 30, or with --simulate as many as fit into --duration.",
     ),
     click.option(
         "--duration",
         type=Duration(),
         metavar="D",
-        help="With --simulate: the time budget; 2m without --runs.",
+        help="Time limit for --simulate. Default: 2m, unless --runs is set.",
     ),
     click.option(
         "--keep-going",
         is_flag=True,
-        help="Do not stop at the first failure, or with --simulate at an error of the simulation.",
+        help="Continue after the first failure or, with --simulate, after a simulation error.",
     ),
     click.option(
-        "--out", type=OutputDirectory(), metavar="DIR", help="With --simulate: where drill files go."
+        "--out",
+        type=OutputDirectory(),
+        metavar="DIR",
+        help="Directory for the drill files that --simulate writes.",
     ),
     click.option(
         "--replay",
         metavar="SEED|DRILL",
-        help="With --simulate: run one scenario or drill, and print its trace and the manager's log.",
+        help="Simulate one scenario or drill, and print its trace and the cluster manager's log. Requires --simulate.",
     ),
     click.option("--batch", hidden=True),
     click.option(
@@ -88,7 +98,7 @@ class OutputDirectory(OutputFile):
         type=click.Choice(["guided", "random"]),
         default="guided",
         show_default=True,
-        help="How schedules are chosen.",
+        help="How to choose fault schedules.",
     ),
     executor_option,
     jobs_option,
@@ -96,17 +106,18 @@ class OutputDirectory(OutputFile):
     json_option,
 )
 def search(options: SearchOptions) -> int:
-    """Look for faults under which a cluster loses a write, has two writers, or does not recover.
+    """Search for faults that cause data loss, split brain or a failure to recover.
 
-    Single faults come first. Further ones are added at the moments at which the cluster did something new.
+    The search tries single faults first. It then adds further faults at the moments when the cluster changed state in
+    a way that had not been seen before.
 
-    --simulate runs thousands of random schedules on the manager's own code in virtual time, and writes a drill file for
-    each suspect. It exits with 2 if something is suspected, and else with 0.
+    --simulate runs thousands of random fault schedules against the cluster manager's own code in virtual time, and
+    writes a drill file for each suspected problem. It exits with 2 if it finds any, and with 0 otherwise.
     """
     if not options.simulate:
-        _refuse("needs --simulate", "duration", "out", "replay", "batch")
+        _refuse("requires --simulate", "duration", "out", "replay", "batch")
         if options.runs > REAL_RUNS_MAX:
-            raise ConfigError(f"is at most {REAL_RUNS_MAX:,} without --simulate", key="--runs")
+            raise ConfigError(f"must be at most {REAL_RUNS_MAX:,} without --simulate", key="--runs")
         return run_async(_search_labs(options))
     from outlast.cli.experiments import simulated_search  # here: a search of labs needs none of it
 
@@ -114,12 +125,12 @@ def search(options: SearchOptions) -> int:
         return simulated_search.work_on_batch(options.batch)
     if options.replay is not None:
         searching = ("runs", "duration", "keep_going", "out", "strategy", "executor", "jobs")
-        _refuse("does not go with --replay, which makes one run here", *searching)
+        _refuse("cannot be used with --replay, which simulates a single run locally", *searching)
         if options.replay.isdecimal():
-            _refuse("does not go with --replay SEED, which is the seed", "seed")
+            _refuse("cannot be used with --replay SEED, which already sets the seed", "seed")
         return simulated_search.replay(options, options.replay)
     if options.strategy != "random":
-        _refuse("guided does not go with --simulate, which draws its scenarios at random", "strategy")
+        _refuse("guided cannot be used with --simulate, which always chooses scenarios at random", "strategy")
     return run_async(
         simulated_search.search_simulation(options, options.runs if _is_stated("runs") else None)
     )
@@ -169,17 +180,22 @@ def _report(hunt: ScheduleSearch, verdict: str, options: SearchOptions) -> None:
             {"verdict": verdict, "seed": options.seed, **counts, "failures": list(map(asdict, failures))}
         )
         return
-    say(
-        f"{verdict.upper()}  search: {hunt.passed} passed, {failed} failed, {hunt.runs - hunt.passed - failed} proved "
-        f"nothing; {seen} kinds of transition were seen"
+    out = Lines(OUT, label_width=9)
+    others = hunt.runs - hunt.passed - failed
+    out.verdict(
+        verdict,
+        f"{failed:,} of {plural(hunt.runs, 'fault schedule')} broke the cluster; {hunt.passed:,} passed"
+        + (f" and {plural(others, 'was', 'were')} inconclusive." if others else "."),
+        (f"The search observed {plural(seen, 'kind')} of state change.", "dim"),
     )
     for failure in failures:
-        say(f"{failure.times} × {failure.signature}, first in run {failure.run}: {failure.schedule}")
-        say(f"  {failure.reason}")
-        say(
-            f"  repeat outlast drill {shlex.quote(f'{failure.store}/drill.yaml')} --seed {options.seed + failure.run}"
-        )
-        say(f"  shrink outlast shrink {shlex.quote(failure.store)}")
+        out.heading(f"{plural(failure.times, 'run')} failed: {failure.signature}")
+        out.field("Faults", f"{failure.schedule} (first seen in run {failure.run})")
+        out.field("Result", failure.reason)
+        drill_file = shlex.quote(f"{failure.store}/drill.yaml")
+        out.command("Repeat", f"outlast drill {drill_file} --seed {options.seed + failure.run}")
+        out.command("Shrink", f"outlast shrink {shlex.quote(run_reference(failure.store))}")
+    out.print()
 
 
 COMMANDS: Final = (search,)

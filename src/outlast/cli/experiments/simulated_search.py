@@ -35,6 +35,7 @@ from outlast.experiments.simulated.search import (
     SimulatedSearchResult,
     Suspect,
 )
+from outlast.history.wording import plural
 from outlast.hosts.state import new_run_folder
 from outlast.registry import default_system
 from outlast.systems.simulation import SimulatedRun, SimulationError
@@ -114,7 +115,7 @@ def work_on_batch(file: str) -> int:
     try:
         batch = BATCH_JSON.validate_json(read_text(Path(file)))
     except ValueError as error:
-        raise ConfigError("is not a batch of this version of Outlast", file=file) from error
+        raise ConfigError("not a batch file from this version of Outlast", file=file) from error
     signals: list[int] = []
     signal.signal(signal.SIGTERM, lambda number, _frame: signals.append(number))
     print_json(RESULT_JSON.dump_python(run_batch(batch, lambda: bool(signals)), mode="json"))
@@ -132,7 +133,9 @@ def _check_out(out: str | None) -> None:
     """Refuse a directory with the drills of another search, which would be mixed up with these."""
     if out is not None and [*Path(out).glob("suspect-*.yaml"), *Path(out).glob("error-*.yaml")]:
         raise ConfigError(
-            f"{out} has the drill files of another search", key="--out", hint="name another directory"
+            f"{out} already contains drill files from another search",
+            key="--out",
+            hint="specify another directory",
         )
 
 
@@ -205,10 +208,12 @@ def _print_search(document: dict[str, Any], suspects: Sequence[Suspect]) -> None
         if counts[HEADINGS[suspect.kind]] > SHOWN_PER_KIND:
             continue
         share = (
-            f"{suspect.shown} of {suspect.tried} other seeds show it" if suspect.tried else "not shrunk fully"
+            f"reproduced with {suspect.shown} of {suspect.tried} other seeds"
+            if suspect.tried
+            else "not fully shrunk"
         )
         say(f"\nsuspected  {suspect.drill.title}")
-        say(f"  seen {suspect.times:,} ×; {share}; {_figures(suspect.run)}")
+        say(f"  seen {plural(suspect.times, 'time')}; {share}; {_figures(suspect.run)}")
         say(f"  confirm  {shown['confirm']}")
         say(f"  trace    {shown['replay']}")
     if more := {
@@ -221,7 +226,7 @@ def _print_search(document: dict[str, Any], suspects: Sequence[Suspect]) -> None
         )
     errors = document["errors"]
     if errors:
-        say(f"\nThe simulation itself failed {len(errors):,} ×, so this search is incomplete:")
+        say(f"\nThe simulation itself failed {plural(len(errors), 'time')}, so this search is incomplete:")
     for error in [*errors[:-1][: ERRORS_SHOWN - 1], *errors[-1:]]:
         say(f"  seed {error['seed']}: {error['message']}" if error["replay"] else f"  {error['message']}")
         if error["replay"]:
@@ -239,9 +244,9 @@ def _print_limits(document: dict[str, Any]) -> None:
 
 
 def _figures(run: SimulatedRun) -> str:
-    parts = [f"{run.acked_lost:,} of {run.acked:,} acknowledged writes lost", f"outage {run.outage_s:.1f} s"]
-    parts += [f"two writers for {run.two_writers_s:.1f} s"] if run.two_writers_s else []
+    parts = [f"{run.acked_lost:,} of {run.acked:,} committed writes lost", f"downtime {run.outage_s:.1f} s"]
+    parts += [f"split brain for {run.two_writers_s:.1f} s"] if run.two_writers_s else []
     parts += [] if run.has_primary else ["no single primary at the end"]
-    parts += [f"not rejoined: {', '.join(run.not_rejoined)}"] if run.not_rejoined else []
+    parts += [f"did not rejoin: {', '.join(run.not_rejoined)}"] if run.not_rejoined else []
     parts += [f"no effect: {step}" for step in run.ineffective]
     return ", ".join(parts)

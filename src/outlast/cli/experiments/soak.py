@@ -82,7 +82,7 @@ class SoakOptions(RunOptions):
         type=Duration(),
         default="1800",
         show_default=True,
-        help="How long the load runs; at least 60 s.",
+        help="Duration of the workload; at least 60 s.",
     ),
     click.option(
         "--failover-interval",
@@ -92,19 +92,21 @@ class SoakOptions(RunOptions):
         help="Time between failovers.",
     ),
     click.option(
-        "--validation-interval", type=Duration(), default="60", show_default=True, help="Time between checks."
+        "--validation-interval",
+        type=Duration(),
+        default="60",
+        show_default=True,
+        help="Time between data validations.",
     ),
     click.option(
         "--log-dir",
         type=click.Path(path_type=Path, file_okay=False),
         default=Path("test-logs"),
         show_default=True,
-        help="Folder for the logs, the counts and the summary.",
+        help="Directory for the logs, row counts and summary.",
     ),
-    click.option(
-        "--system", metavar="S", help="The preset to run on, or a cluster file; six-node by default."
-    ),
-    click.option("--config", metavar="FILE", help="A cluster file; same as --system."),
+    click.option("--system", metavar="S", help="Preset or cluster file to run on. Default: six-node."),
+    click.option("--config", metavar="FILE", help="Cluster file to run on; the same as --system."),
     profile_option,
     runtime_option,
     image_option,
@@ -121,10 +123,11 @@ class SoakOptions(RunOptions):
 @asynchronous
 @attaching
 async def soak(options: SoakOptions) -> int:
-    """Write and read for a long time, move the primary from node to node, and check every row on every node.
+    """Run a long workload with regular failovers, and compare every row on every node.
 
-    Every node becomes primary in turn, read-only ones included. PASS needs every failover done, every validation
-    equal, no acknowledged row lost or altered on any node, and standbys less than a second behind.
+    Every node becomes the primary in turn, including read-only nodes. The soak passes if every failover completes,
+    every validation finds identical data, no committed row is lost or changed on any node, and replication lag stays
+    under one second.
     """
     if options.system is not None and options.config is not None:
         raise click.UsageError("--system and --config say the same: give one")
@@ -136,7 +139,9 @@ async def soak(options: SoakOptions) -> int:
             async with request.cluster(spec, NAME) as cluster:
                 result = await Director(cluster, times, diary, progress, request).run()
         except asyncio.CancelledError:
-            return _never_began(diary, "ended early: interrupted before its verdict", options.as_json)
+            return _never_began(
+                diary, "ended early: interrupted before a verdict was reached", options.as_json
+            )
         except (ClusterError, HistoryError) as error:
             return _never_began(diary, f"ended early: {error.message}", options.as_json)
     report = result.report()
@@ -175,10 +180,10 @@ def _check_able(cluster: Cluster, times: SoakTimes) -> None:
     for need, what in (
         (HasServers, "has no PostgreSQL servers"),
         (HasPrimary, "has no primary"),
-        (Switchable, "cannot move its primary"),
+        (Switchable, "does not support switchovers"),
     ):
         if not isinstance(cluster, need) and (need is not Switchable or times.failovers()):
-            raise UnavailableError(f"{cluster.spec.system} {what}, which a soak needs")
+            raise UnavailableError(f"cannot run a soak: {cluster.spec.system} {what}")
 
 
 def _document(report: RunReport) -> dict[str, JSON]:

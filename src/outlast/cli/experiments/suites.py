@@ -27,7 +27,7 @@ from outlast.cli.options import (
     seed_option,
     set_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.cli.output import EXIT_CODES, MANNER, asynchronous, print_json, say, write_file
 from outlast.config import split_overrides
 from outlast.experiments.suites.suite import load_suite, run_suite
 from outlast.history.store import load_run
@@ -39,7 +39,7 @@ from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import MemberReport, SuiteReport
-from outlast.report.terminal import print_brief
+from outlast.report.terminal import print_brief, print_run, print_suite_verdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,8 +55,12 @@ class SuiteOptions(RunOptions):
 @click.argument("name", metavar="NAME")
 @collect(
     SuiteOptions,
-    click.option("--system", metavar="S", help="Preset or cluster file; the suite's own by default."),
-    click.option("--only", metavar="NAME,...", help="Run just these drills, checks and cases."),
+    click.option(
+        "--system",
+        metavar="S",
+        help="Preset or cluster file to run on. Default: the one that the suite specifies.",
+    ),
+    click.option("--only", metavar="NAME,...", help="Run only these tests of the suite."),
     profile_option,
     runtime_option,
     image_option,
@@ -68,7 +72,7 @@ class SuiteOptions(RunOptions):
         "--html",
         "html_file",
         metavar="FILE",
-        help="Write a page that compares the runs; for drivers, the scorecard.",
+        help="Write an HTML page that compares the runs, or the scorecard for a driver suite.",
     ),
     junit_option,
     keep_option,
@@ -78,9 +82,11 @@ class SuiteOptions(RunOptions):
 )
 @asynchronous
 async def suite(name: str, options: SuiteOptions) -> int:
-    """Run a suite: its drills and checks one after another; ``outlast ls suites`` names them.
+    """Run the drills and checks of a suite one after another, and give one verdict.
 
-    --keep leaves the last lab up, and each on which a member did not pass. --fast-forward applies to the
+    ``outlast ls suites`` lists the suites. Add -v for the full report of each drill.
+
+    --keep leaves the last lab running, and every lab in which a test did not pass. --fast-forward applies only to the
     drills that power a node off; the others run in real time.
     """
     loaded = load_suite(name) if options.only is None else load_suite(name).only(options.only.split(","))
@@ -97,8 +103,13 @@ async def suite(name: str, options: SuiteOptions) -> int:
     ]
 
     def shown(member: MemberReport) -> None:
-        if not options.as_json:
-            print_brief(OUT, member)
+        if options.as_json:
+            return
+        print_brief(OUT, member)
+        if MANNER.verbose and isinstance(member, RunReport):
+            say("")
+            print_run(OUT, member)
+            say("")
 
     with Reporter(f"suite {name}") as progress:
         report = await run_suite(loaded, options.request(replay, progress, overrides), shown)
@@ -110,13 +121,7 @@ async def suite(name: str, options: SuiteOptions) -> int:
     else:
         if card.rows:
             print_scorecard(OUT, card)
-        say(
-            f"{report.verdict.upper()}  suite {name} on {report.system}: {report.ran} ran, "
-            f"{report.skipped} skipped, {report.duration_s} s" + (f"; {report.ended}" if report.ended else "")
-        )
-        for line in report.version_lines:
-            say(f"      {line}")
-        say(f"  repeat {report.replay}")
+        print_suite_verdict(OUT, report)
     if card.rows or options.html_file is not None:
         ERR.print(literal_text(_write_html(report, options.html_file, is_scorecard=bool(card.rows))))
     return EXIT_CODES[report.verdict]
@@ -126,7 +131,7 @@ def _write_html(report: SuiteReport, file: str | None, *, is_scorecard: bool) ->
     """Write a suite's page and return what to tell the user. Without a file it goes into the last run's folder."""
     stores = [Path(member.store) for member in report.members if isinstance(member, RunReport)]
     if not stores:
-        return f"not written: {file}, because no drill ran"
+        return f"did not write {file}, because no drill ran"
     path = Path(file) if file is not None else stores[-1] / "scorecard.html"
     if is_scorecard:
         write_scorecard_page(path, report, {driver.name: driver.snippets() for driver in KIT})

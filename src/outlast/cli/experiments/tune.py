@@ -55,14 +55,13 @@ class TuneOptions:
 @click.argument("system", metavar="SYSTEM|FILE")
 @collect(
     TuneOptions,
-    click.option(
-        "--rto", type=Duration(), required=True, metavar="D", help="The longest outage that is acceptable."
-    ),
+    click.option("--rto", type=Duration(), required=True, metavar="D", help="Maximum acceptable downtime."),
     click.option(
         "--tolerate",
         default="",
         metavar="KIND=AMOUNT,…",
-        help="What must not cause a failover: stall=8s, partition=5s, dcs=15s, loss=10%, latency=200ms.",
+        help="Disturbances that must not cause a failover, such as stall=8s, partition=5s, dcs=15s, loss=10%, "
+        "latency=200ms.",
     ),
     set_option,
     click.option(
@@ -70,20 +69,22 @@ class TuneOptions:
         type=Duration(),
         default="1",
         show_default=True,
-        help="How exactly a boundary in time is wanted.",
+        help="Precision with which tolerated durations are measured.",
     ),
     executor_option,
     jobs_option,
-    click.option("--out", "-o", type=OutputFile(), metavar="FILE", help="Write the recommended settings."),
+    click.option(
+        "--out", "-o", type=OutputFile(), metavar="FILE", help="Write the recommended settings to this file."
+    ),
     seed_option(top=2**62),
     json_option,
 )
 @asynchronous
 async def tune(system: str, options: TuneOptions) -> int:
-    """Measure what a manager's timing forgives and how long a real failover takes with it, and recommend one.
+    """Measure how a cluster manager's timeouts trade failover time for stability, and recommend values.
 
-    It compares the least patient timing with the most patient that --rto allows, or else the values that --set lists
-    (patroni.ttl=20,30). Each boundary takes about five runs of under a minute.
+    By default, this compares the shortest timeouts with the longest that --rto allows. To compare other values, list
+    them with --set (patroni.ttl=20,30). Measuring each tolerance takes about five runs of under a minute.
     """
     wanted = objectives(options.tolerate)
     clusters = _clusters(system, options)
@@ -114,9 +115,9 @@ async def tune(system: str, options: TuneOptions) -> int:
     else:
         _print(measured, options.rto, wanted)
         if best is None:
-            say("no timing that was measured meets all objectives")
+            say("None of the measured settings meets all objectives.")
         else:
-            say("recommended:")
+            say("Recommended settings:")
             for name, value in _values(best.timing, clusters[best.timing]).items():
                 say(f"  {name} = {value}")
     return EXIT_CODES["pass" if best else "fail"]
@@ -128,7 +129,7 @@ def objectives(text: str) -> dict[str, float]:
     for name, _, amount in (entry.strip().partition("=") for entry in text.split(",") if entry):
         if name not in DISTURBANCES:
             raise ConfigError(
-                f"there is no disturbance {name}", key="--tolerate", hint=did_you_mean(name, DISTURBANCES)
+                f"unknown disturbance {name}", key="--tolerate", hint=did_you_mean(name, DISTURBANCES)
             )
         kind = DISTURBANCES[name]
         try:
@@ -203,18 +204,23 @@ def _print(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, flo
     for tolerance in measured:
         notes = [
             f"{tolerance.runs} runs",
-            *(f"misses {name}" for name in tolerance.shortfalls(rto_s, wanted)),
+            *(f"misses the {name} objective" for name in tolerance.shortfalls(rto_s, wanted)),
         ]
         say(f"{' '.join(tolerance.timing)} ({', '.join(notes + ['Pareto-optimal'] * (tolerance in front))})")
-        outage = "writes did not come back" if tolerance.outage_s is None else f"{tolerance.outage_s:.1f} s"
-        say(_bar("outage", tolerance.outage_s or 0.0, longest_s) + outage)
+        outage = "writes did not resume" if tolerance.outage_s is None else f"{tolerance.outage_s:.1f} s"
+        say(_bar("downtime", tolerance.outage_s or 0.0, longest_s) + outage)
         for name, limit in tolerance.forgives.items():
             line = _bar(name, limit.forgiven, max(other.forgives[name].forgiven for other in measured))
-            line += f"forgives {round(limit.forgiven, 1):g} {DISTURBANCES[name].unit}, "
-            line += (
-                "the most that was tried" if limit.too_much is None else f"not {round(limit.too_much, 1):g}"
+            unit = DISTURBANCES[name].unit
+            line += f"tolerates {round(limit.forgiven, 1):g} {unit}"
+            if limit.too_much is None:
+                line += " (the most that was tested)"
+            else:
+                line += f" but not {round(limit.too_much, 1):g} {unit}"
+            say(
+                line
+                + ("; the timeouts predict {:g}–{:g} s".format(*tolerance.rule_s) if name == "stall" else "")
             )
-            say(line + ("; its rule: {:g}–{:g}".format(*tolerance.rule_s) if name == "stall" else ""))
 
 
 def _bar(name: str, value: float, greatest: float) -> str:

@@ -8,7 +8,9 @@ from outlast.cli.console import ERR, OUT
 from outlast.cli.output import EXIT_CODES, MANNER, print_json, write_file
 from outlast.history.assessment import Assessment
 from outlast.report.assessment import document, html, junit, print_assessment
+from outlast.report.assessment.terminal import print_assessment_summary
 from outlast.report.literal import literal_text
+from outlast.run.lookup import run_reference
 
 
 def show_assessment(
@@ -18,10 +20,17 @@ def show_assessment(
     junit_file: str | None,
     as_json: bool,
     as_text: bool = True,
+    brief: bool = False,
 ) -> int:
-    """Write the files, print the JSON document or else the text, and return the verdict's exit code."""
-    if as_text and not as_json:
-        print_assessment(OUT, assessment, verbose=MANNER.verbose)  # first: a file may fail to be written
+    """Write the files, print the JSON document or else the text, and return the verdict's exit code.
+
+    With brief, the text is only a summary, unless -v was given.
+    """
+    if as_text and not as_json:  # first: a file may fail to be written
+        if brief and not MANNER.verbose:
+            print_assessment_summary(OUT, assessment, run_reference(assessment.store))
+        else:
+            print_assessment(OUT, assessment, verbose=MANNER.verbose)
     if junit_file is not None:
         write_file(junit_file, junit(assessment))
     if html_file is not None:

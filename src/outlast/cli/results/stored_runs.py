@@ -63,7 +63,7 @@ def _load_matrix(folder: Path) -> MatrixReport:
     try:
         return MatrixReport.from_document(load_matrix(folder))
     except (KeyError, TypeError) as error:
-        raise HistoryError(f"is not a matrix: {error}", file=str(folder / MATRIX_FILE)) from error
+        raise HistoryError(f"not a valid matrix file: {error}", file=str(folder / MATRIX_FILE)) from error
 
 
 def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
@@ -86,7 +86,7 @@ def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
     "--html",
     "html_file",
     metavar="FILE",
-    help="Write a self-contained HTML page; several runs are compared.",
+    help="Write a self-contained HTML page. With several runs, the page compares them.",
 )
 @junit_option
 @json_option
@@ -101,7 +101,9 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
         if (folder := directory_with(ASSESSMENT_FILE, store)) is None:
             continue
         if len(stores) > 1:
-            raise ConfigError(f"{store} is an assessment, which cannot be compared", hint="report it alone")
+            raise ConfigError(
+                f"{store} is an assessment, which cannot be compared", hint="report it in a separate command"
+            )
         return show_assessment(
             load_assessment(folder),
             html_file=html_file,
@@ -115,7 +117,7 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
         raise ConfigError(
             f"{other[:200]} is neither a finished run nor an assessment",
             key="--junit",
-            hint="outlast ls runs lists them",
+            hint="run 'outlast ls runs' to list them",
         )
     if len(stores) == 1 and (folder := directory_with(CAMPAIGN_FILE, stores[0])) is not None:
         return _report_campaign(folder, html_file, as_json)

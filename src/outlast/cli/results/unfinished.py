@@ -33,14 +33,15 @@ def report_unfinished(folder: Path, live: Live, as_json: bool) -> int:
             }
         )
     else:
+        what = "is still running" if live.is_running else "ended without a verdict"
         say(
-            f"{live.drill} on {live.system} {state}, after {live.elapsed_s:g} of {live.duration_s:g} s of load"
+            f"{live.drill} on {live.system} {what}, after {live.elapsed_s:.1f} of {live.duration_s:g} s of load."
         )
-        say(f"operations: {live.ok} ok, {live.fail} refused, {live.info} unknown")
-        say(f"longest time without an acknowledgement: {live.outage_worst_s:g} s")
+        say(f"  Operations      {live.ok:,} succeeded, {live.fail:,} failed, {live.info:,} unknown")
+        say(f"  Longest outage  {live.outage_worst_s:.1f} s")
         for fault in live.faults:
             start_s = fault.at_s if fault.start_s is None else fault.start_s
             when = span(start_s, fault.healed_s if fault.end_s is None else fault.end_s)
-            say(f"fault: {fault.fault} on {', '.join(fault.targets)} {when}")
-        say(f"what clients recorded: {folder / 'ops'}")
+            say(f"  Fault           {fault.fault} on {', '.join(fault.targets)} {when}")
+        say(f"  Recording       {folder / 'ops'}")
     return EXIT_CODES["unknown"]

@@ -113,17 +113,19 @@ class Assessor:
         for failure in system(spec.system).failures(spec):
             self._add(failure)
         if not self._cases and self._refused:
-            raise UnavailableError(f"no failure can be run on this cluster: {self._refused[0].reason}")
+            raise UnavailableError(f"no failure can be tested on this cluster: {self._refused[0].reason}")
         if not self._cases:
             raise UnavailableError(
-                f"{spec.system} has no failures to assess", hint=f"try outlast chaos --system {spec.system}"
+                f"{spec.system} does not support assessments",
+                hint=f"try outlast chaos --system {spec.system}",
             )
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(
-                f"{request.budget_s:g} s is too short: the most dangerous failure alone takes about {least_s} s",
+                f"{request.budget_s:g} s is too short: testing the most dangerous failure alone takes about "
+                f"{least_s} s",
                 key="--budget",
-                hint=f"give at least {least_s}s; the default is 10m",
+                hint=f"set --budget to at least {least_s}s; the default is 10m",
             )
 
     async def run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
@@ -190,7 +192,9 @@ class Assessor:
         request = self._request
         spare_s = self._left_s - self._estimates.of(self._cases[0].experiment) - WIND_DOWN_S
         seconds = min(request.budget_s * SIMULATED_SHARE, spare_s / suspects.OVERRUN)
-        reason = suspects.obstacle(self._spec, seconds) if request.simulate else "it was turned off"
+        reason = (
+            suspects.obstacle(self._spec, seconds) if request.simulate else "the simulation was turned off"
+        )
         self._proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]
         if reason:
             return
@@ -228,7 +232,7 @@ class Assessor:
                 trial.is_running = False
                 task.cancel()
             if running:
-                self._report("stopping the runs under way")
+                self._report("stopping the runs in progress")
                 await _ended(set(running))
 
     def _next(self, places: int) -> Trial | None:

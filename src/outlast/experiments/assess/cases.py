@@ -235,7 +235,7 @@ class Confirmed:
         if not doubts:
             return Attempt(Proof.OPEN, "not run: the assessment ended first", trial)
         proof = Proof.FAILED if trial.is_hopeless or len(doubts) >= ATTEMPTS_MAX else Proof.OPEN
-        return Attempt(proof, f"its run proves nothing: {doubts[-1]}", trial)
+        return Attempt(proof, f"the run was inconclusive: {doubts[-1]}", trial)
 
     def _objection(self, outcome: RunOutcome) -> str:
         """Return how a run with a remedy refutes it, or ""."""
@@ -263,11 +263,11 @@ class Confirmed:
 
     def _success(self, outcome: RunOutcome, experiment: Experiment) -> str:
         parts = [f"{outcome.acked_lost:,} of {outcome.acked:,} committed writes lost"]
-        parts += ["never two writers"] if self.kind is FindingKind.TWO_WRITERS else []
+        parts += ["no split brain"] if self.kind is FindingKind.TWO_WRITERS else []
         if outcome.outage_s is not None:
             rto_s = self.case.objectives.rto_s
             is_late = rto_s is not None and experiment.measures_rto and outcome.outage_s > rto_s
-            parts.append(f"outage {outcome.outage_s:.1f} s" + (f" (RTO {rto_s:g} s)" if is_late else ""))
+            parts.append(f"downtime {outcome.outage_s:.1f} s" + (f" (RTO {rto_s:g} s)" if is_late else ""))
         if self.worst.failed_over and not outcome.failed_over:
             parts.append("no failover")
         shown = (FindingKind.LOST_WRITES, FindingKind.SLOW_RECOVERY)

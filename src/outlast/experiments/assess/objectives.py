@@ -27,7 +27,7 @@ def read_objectives(rto_s: float | None, rpo: str | int | None) -> RecoveryObjec
         raise ConfigError(
             f"{text[:40]!r} is neither a number of writes nor a duration",
             key="--rpo",
-            hint="write 0 for no loss, 100 for a hundred writes, or 5s for the last five seconds",
+            hint="use 0 for no loss, 100 for 100 writes, or 5s for the last 5 seconds of writes",
         )
     if rpo_s == 0:  # a single lost write spans no time, and must not pass as "no loss"
         return RecoveryObjectives(rto_s=rto_s, rpo_writes=0)

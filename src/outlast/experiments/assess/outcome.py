@@ -207,7 +207,7 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
         return f"The cluster failed over although the primary was only briefly disturbed{stopped}"
     if name == "outage":
         if kind is FindingKind.NEEDLESS_FAILOVER:
-            return f"The primary gave up its role although it was healthy{stopped}"
+            return f"The primary was demoted although it was healthy{stopped}"
         ended = check["evidence"][0]["details"]["ended"]
         stop = f"Writes stopped for {'' if ended else 'at least '}{value:.1f} s"
         return f"{stop}; the limit is {experiment.outage_limit_s:g} s"

@@ -29,7 +29,7 @@ _SUSPECTED: Final = {
     FindingKind.NO_FAILOVER: "The cluster was left without a primary in the simulation",
     FindingKind.NO_REJOIN: "A node did not rejoin in the simulation",
     FindingKind.SLOW_RECOVERY: "Writes stopped for too long in the simulation",
-    FindingKind.NEEDLESS_FAILOVER: "The primary gave up its role needlessly in the simulation",
+    FindingKind.NEEDLESS_FAILOVER: "The primary was demoted unnecessarily in the simulation",
 }
 
 
@@ -123,7 +123,7 @@ def _no_remedy(finding: Confirmed) -> str:
     ]
     advice = system(spec.system).advice(spec, finding.symptom)
     if not tried:
-        return advice or finding.worst.found[finding.kind].advice or "No setting is known that prevents it."
+        return advice or finding.worst.found[finding.kind].advice or "No known setting prevents this."
     return " ".join(filter(None, [*tried, advice]))
 
 
@@ -141,7 +141,7 @@ def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> As
         failed=0,
         timeline=case.suspicion.timeline if case.suspicion else (),
         replay=_replay(trial, seed),
-        no_remedy="Remedies are tried only for confirmed findings.",
+        no_remedy="Fixes are tested only for confirmed findings.",
     )
 
 
@@ -154,11 +154,11 @@ def recommendation_of(cases: Sequence[FailureCase]) -> TriedRemedy | None:
     proofs = [attempt.proof for _, attempt in attempts]
     if Proof.FAILED in proofs:
         finding, attempt = attempts[proofs.index(Proof.FAILED)]
-        result = f"Together they were not enough ({finding.case.experiment.title}): {attempt.result}"
+        result = f"The combined changes were not enough ({finding.case.experiment.title}): {attempt.result}"
     elif Proof.OPEN in proofs:
-        result = "Each change was verified by itself. The assessment ended before all were run together"
+        result = "Each change was verified separately. The assessment ended before they were tested together"
     else:
-        result = "With these changes together, none of the findings that they address occurred"
+        result = "With all of these changes applied, none of the findings that they address occurred again"
     outcomes = [attempt.outcome for _, attempt in attempts if attempt.outcome]
     return TriedRemedy(
         settings=remedy.settings,
@@ -204,7 +204,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
         return replace(row, note=f"the outage was not judged: {runs[-1].gap}")
     if case.suspicion is not None:
-        return replace(row, note="the outage depends on the length of its faults")
+        return replace(row, note="the outage depends on how long the faults lasted")
     is_late = rto_s is not None and outage_s is not None and outage_s > rto_s
     if FindingKind.NO_FAILOVER in worst.found or FindingKind.TWO_WRITERS in worst.found:
         note = "the outage ended only because Outlast healed the fault"
@@ -216,14 +216,14 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
 
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
     """Yield the failures that no real run has judged."""
-    no_time = "the assessment was interrupted" if ended == "interrupted" else "it did not fit into the budget"
+    no_time = "the assessment was interrupted" if ended == "interrupted" else "the time budget ran out"
     unconfirmed = 0
     for case in cases:
         outcomes = case.first.outcomes
         if _evidence(case):
             continue
         if outcomes:
-            yield UntestedItem(case.experiment.title, f"its run proves nothing: {outcomes[-1].gap}")
+            yield UntestedItem(case.experiment.title, f"the run was inconclusive: {outcomes[-1].gap}")
         elif case.suspicion is None:
             yield UntestedItem(case.experiment.title, no_time)
         else:
@@ -240,6 +240,6 @@ def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     rates = [load.rate_per_s for one in accepted for load in one.case.experiment.drill.workloads()]
     if rate := max(filter(None, rates), default=None):
         yield (
-            f"The accepted loss was measured at about {rate:g} writes a second. "
-            "A heavier load, or a standby that lags, loses more."
+            f"The accepted loss was measured at about {rate:g} writes per second. A heavier load or a lagging "
+            "standby would lose more."
         )

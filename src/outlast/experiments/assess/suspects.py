@@ -40,7 +40,7 @@ class Proposals:
 
 def obstacle(spec: ClusterSpec, seconds: float) -> str | None:
     """Return why a cluster is not simulated in so many seconds, or None."""
-    too_short = "the budget leaves no time for it" if seconds < SECONDS_MIN else None
+    too_short = "the time budget is too short for a simulation" if seconds < SECONDS_MIN else None
     return system(spec.system).simulation_obstacle(spec) or too_short
 
 
@@ -71,7 +71,7 @@ async def propose(
     if found.scenarios:
         proposals.effort = SimulationEffort(found.scenarios, round(found.seconds, 1))
     elif not proposals.not_tested:
-        proposals.not_tested.append(UntestedItem(WHAT, f"no scenario ended within {seconds:.0f} s"))
+        proposals.not_tested.append(UntestedItem(WHAT, f"no scenario finished within {seconds:.0f} s"))
     proposals.warnings += found.warnings
     if found.errors:
         first = found.errors[0]
@@ -79,7 +79,7 @@ async def propose(
             f"The simulation itself failed in some scenarios, first with seed {first.seed}: {first.message}"
         )
     proposals.not_tested += (
-        UntestedItem(what, "the simulation does not model it") for what in found.not_modelled
+        UntestedItem(what, "not modelled by the simulation") for what in found.not_modelled
     )
     covered = [steps(failure.drill) for failure in standard]
     kept: dict[FindingKind, int] = {}

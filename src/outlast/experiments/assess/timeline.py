@@ -10,7 +10,7 @@ from outlast.history.assessment import TimelineEvent
 Document = Mapping[str, Any]
 
 EVENTS_MAX: Final = 12
-_ROLES: Final = {"primary": "is primary", "standby": "is a standby", "": "does not answer"}
+_ROLES: Final = {"primary": "is primary", "standby": "is a standby", "": "is unreachable"}
 
 
 def timeline_of(report: Document, check: Document) -> tuple[TimelineEvent, ...]:
@@ -64,13 +64,15 @@ def _damage(report: Document, check: Document) -> Iterator[TimelineEvent]:
     details = check["evidence"][0]["details"] if check["evidence"] else {}
     if "lost_from_s" in details:
         node = details["node"] or ""
-        yield TimelineEvent(details["lost_from_s"], node, "acknowledges the first write that is lost")
+        yield TimelineEvent(details["lost_from_s"], node, "acknowledges the first write that is later lost")
         if details["lost_until_s"] > details["lost_from_s"]:
-            yield TimelineEvent(details["lost_until_s"], "", "the last write that is lost is acknowledged")
+            yield TimelineEvent(details["lost_until_s"], "", "the last of the lost writes is acknowledged")
     elif check["name"] == "outage" and "from_s" in details:
         yield TimelineEvent(details["from_s"], "", "the outage begins")
         ending = (
-            "writes are acknowledged again" if details["ended"] else "the load ends, still without writes"
+            "writes are acknowledged again"
+            if details["ended"]
+            else "the workload ends while writes are still failing"
         )
         yield TimelineEvent(details["until_s"], "", ending)
     elif check["name"] == "split_brain":

@@ -183,7 +183,7 @@ class Campaign:
             self._store.discard(str(end.document.get("store") or ""))
         if again:
             self._places_max = max(1, min(self._places_max, places - 1))
-            self._say(f"begun again, {self._places} at once from now on: {why}")
+            self._say(f"retrying a run and limiting parallel runs to {self._places}: {why}")
             (self._repeats if run.is_repeat else self._again).append(replace(run, tries=run.tries + 1))
             return
         done = row(run.settings, run.number, self._store.plan.seed + run.number, run.tries, end)
@@ -203,4 +203,7 @@ class Campaign:
         settings = f" {run.settings}" if run.settings else ""
         why = f": {run.reason}" if run.reason else ""
         failed = sum(count for (_cell, verdict), count in self._verdicts.items() if verdict == "fail")
-        return f"{len(self._store.runs)} of {self._wanted}, {failed} failed; {run.verdict}{settings}{why}"
+        return (
+            f"{len(self._store.runs)} of {self._wanted} runs done, {failed} failed; latest: "
+            f"{run.verdict}{settings}{why}"
+        )

@@ -106,14 +106,14 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
     name = ALIASES.get(name, name)
     scenario = SCENARIOS.get(name)
     if scenario is None:
-        raise ConfigError(f"there is no scenario {name}", hint=did_you_mean(name, SCENARIOS))
+        raise ConfigError(f"unknown scenario {name}", hint=did_you_mean(name, SCENARIOS))
     for choice in (*scenario.choices, *scenario.namesake):
         _known(name, choice)
     choices = [choice for choice in scenario.choices if fits(choice, cluster)]
     namesake = [choice for choice in scenario.namesake or scenario.choices if fits(choice, cluster)]
     if scenario.choices and not namesake:
         raise UnavailableError(
-            f"{name}: {cluster.system}, as it is set up here, can suffer none of its faults"
+            f"{name}: none of this scenario's faults apply to this {cluster.system} configuration"
         )
     brief = [choice for choice in choices if not choice.until_failover]
     rng = random.Random(f"chaos/{name}/{seed}")
@@ -163,7 +163,7 @@ def _known(scenario: str, choice: Choice) -> None:
         fault(choice.fault)
     except ConfigError as error:
         raise UnavailableError(
-            f"{scenario} needs the fault {choice.fault}, which this version lacks", hint=error.hint
+            f"{scenario} requires the fault {choice.fault}, which is not installed", hint=error.hint
         ) from error
 
 
@@ -175,7 +175,8 @@ def own_workload(cluster: ClusterSpec) -> str:
         if WORKLOADS.plugin_of(name) == SYSTEMS.plugin_of(cluster.system):
             return name
     raise UnavailableError(
-        f"{cluster.system} has no workload of its own", hint="run a drill, which names its workload"
+        f"{cluster.system} has no default workload",
+        hint="run a drill instead, and specify the workload there",
     )
 
 

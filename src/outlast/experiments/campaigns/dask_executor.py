@@ -38,7 +38,7 @@ RESOURCE: Final = "labs"
 CONNECT_TIMEOUT_S: Final = 10.0
 NO_WORKER_TIMEOUT_S: Final = 120.0
 LOOK_S: Final = 1.0
-_RESUME: Final = "what has ended is stored: the same command with --resume goes on"
+_RESUME: Final = "finished runs are stored; run the same command with --resume to continue"
 
 
 class DaskExecutor:
@@ -59,8 +59,8 @@ class DaskExecutor:
             raise
         except Exception as error:  # whatever a worker raised comes back as it is
             if self._client.status != "running" or isinstance(error, CancelledError):
-                raise UnavailableError("the Dask scheduler was lost", hint=_RESUME) from error
-            return RunEnd(HarnessError.exit_code, {"error": {"message": f"its worker failed: {error}"}})
+                raise UnavailableError("lost the connection to the Dask scheduler", hint=_RESUME) from error
+            return RunEnd(HarnessError.exit_code, {"error": {"message": f"the Dask worker failed: {error}"}})
         if not packed:
             return end
         store = self._stores / key / Path(end.document["store"]).name
@@ -81,7 +81,7 @@ class DaskExecutor:
                     return result
                 if await _places(self._client):
                     deadline = scaled_deadline_ns(NO_WORKER_TIMEOUT_S)
-            raise UnavailableError("the Dask cluster has no worker left", hint=_RESUME)
+            raise UnavailableError("the Dask cluster has no workers left", hint=_RESUME)
         finally:
             future.release()
 
@@ -98,19 +98,20 @@ async def connected(address: str) -> AsyncIterator[tuple[Client, int]]:
             stack.push_async_callback(client.close)
             await client
         except (OSError, ValueError, TypeError) as error:
-            raise UnavailableError(f"no Dask scheduler answers at {address}: {error}") from error
+            raise UnavailableError(f"cannot connect to the Dask scheduler at {address}: {error}") from error
         places = await _places(client)
         if not places:
             raise UnavailableError(
-                f"no worker of {address} offers {RESOURCE}",
-                hint=f"on each machine: dask worker {address} --resources {RESOURCE}=2",
+                f"no worker at {address} has the resource {RESOURCE}",
+                hint=f"run this on each machine: dask worker {address} --resources {RESOURCE}=2",
             )
         versions = await client.run(version, "outlast", workers=list(places), on_error="return")
         for worker, theirs in versions.items():
             if theirs != outlast.__version__:
                 has = f"Outlast {theirs}" if isinstance(theirs, str) else "no Outlast"
                 raise UnavailableError(
-                    f"the worker {worker} has {has}", hint=f"install {outlast.__version__} there"
+                    f"worker {worker} has {has} installed",
+                    hint=f"install Outlast {outlast.__version__} on that worker",
                 )
         yield client, sum(places.values())
 
@@ -123,7 +124,7 @@ async def _places(client: Client) -> dict[str, int]:
         async with asyncio.timeout(scaled(CONNECT_TIMEOUT_S)):
             workers = (await client.scheduler.identity(n_workers=-1))["workers"]
     except OSError as error:
-        raise UnavailableError("the Dask scheduler does not answer", hint=_RESUME) from error
+        raise UnavailableError("the Dask scheduler is not responding", hint=_RESUME) from error
     return {
         address: min(labs, worker["nthreads"])
         for address, worker in workers.items()
@@ -147,7 +148,7 @@ async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunE
     try:
         while not run.done():
             if worker.state.tasks[key].state == "cancelled":
-                return RunEnd(HarnessError.exit_code, {"error": {"message": "it was cancelled"}}), b""
+                return RunEnd(HarnessError.exit_code, {"error": {"message": "the run was cancelled"}}), b""
             await asyncio.wait([run], timeout=LOOK_S)
         end = run.result()
         end = replace(end, document={**end.document, "replay": shlex.join(["outlast", *words])})

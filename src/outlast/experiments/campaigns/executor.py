@@ -200,6 +200,6 @@ def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
 
 
 def _crash(code: int, said: bytes) -> dict[str, Any]:
-    how = f"was ended by {signal.Signals(-code).name}" if code < 0 else f"exited with {code}"
+    how = f"was terminated by {signal.Signals(-code).name}" if code < 0 else f"exited with code {code}"
     last = said.decode(errors="replace").strip()[-LAST_CHARS:]
-    return {"error": {"message": f"its process {how}{': ' if last else ''}{last}"}}
+    return {"error": {"message": f"the run's process {how}{': ' if last else ''}{last}"}}

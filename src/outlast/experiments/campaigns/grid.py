@@ -39,7 +39,7 @@ def grid(
         if ends := _RANGE.fullmatch(value):
             varied[key] = range(int(ends[1]), int(ends[2]) + 1)
             if not varied[key]:
-                raise ConfigError(f"{text} is an empty range", key="--set", hint="put the lower end first")
+                raise ConfigError(f"{text} is an empty range", key="--set", hint="put the lower bound first")
         elif len(values := _VALUE.findall(value)) > 1:
             varied[key] = list(dict.fromkeys(map(str.strip, values)))
         else:
@@ -48,8 +48,10 @@ def grid(
     if draw is not None and draw < math.prod(sizes):
         points = _sample(sizes, draw)
     elif (count := math.prod(sizes)) > CELLS_MAX:
-        hint = "give fewer values, or sample them with outlast campaign --draw N"
-        raise ConfigError(f"{count} combinations, at most {CELLS_MAX}", key="--set", hint=hint)
+        hint = "specify fewer values, or sample them with 'outlast campaign --draw N'"
+        raise ConfigError(
+            f"too many combinations: {count} (the maximum is {CELLS_MAX})", key="--set", hint=hint
+        )
     else:
         points = list(itertools.product(*map(range, sizes)))
     return tuple(fixed), tuple(

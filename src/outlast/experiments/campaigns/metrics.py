@@ -26,13 +26,17 @@ class CampaignMetrics(Collector):
             return []
         keys = ["drill", "settings"]
         runs = CounterMetricFamily(
-            "outlast_campaign_runs", "Runs that have ended.", labels=[*keys, "verdict"]
+            "outlast_campaign_runs", "Number of finished runs.", labels=[*keys, "verdict"]
         )
         rate = GaugeMetricFamily(
-            "outlast_campaign_failure_ratio", "95 % interval of the failure rate.", labels=[*keys, "bound"]
+            "outlast_campaign_failure_ratio",
+            "95% confidence interval of the failure rate.",
+            labels=[*keys, "bound"],
         )
         outage = GaugeMetricFamily(
-            "outlast_campaign_outage_seconds", "Outages of the runs.", labels=[*keys, "percentile"]
+            "outlast_campaign_outage_seconds",
+            "Downtime of the runs, in seconds.",
+            labels=[*keys, "percentile"],
         )
         for cell in campaign_report(self.store).cells:
             labels = [self.store.plan.drill, cell.settings]
@@ -54,7 +58,7 @@ def serving_metrics(port: int) -> Iterator[tuple[CampaignMetrics, int]]:
     try:
         server, _thread = start_http_server(port, "127.0.0.1", registry)
     except OSError as error:
-        message = f"port {port} of 127.0.0.1 is not available: {error.strerror}"
+        message = f"cannot listen on 127.0.0.1:{port}: {error.strerror}"
         raise UnavailableError(message, hint="choose another --metrics-port") from error
     with server:
         try:

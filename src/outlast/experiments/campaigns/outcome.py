@@ -40,7 +40,7 @@ class RunEnd:
         """Why the run proves nothing although another attempt might; "" otherwise."""
         if "error" in self.document:
             message = self.document["error"]["message"]
-            return "" if self.code == REFUSED else f"it came to no verdict: {message}"
+            return "" if self.code == REFUSED else f"the run ended without a verdict: {message}"
         checks = self.document["checks"] if self.document["verdict"] == "invalid" else ()
         said = [check["summary"] for check in checks if check["verdict"] == "invalid"]
         return next((summary for summary in said if TOO_BUSY in summary), "")

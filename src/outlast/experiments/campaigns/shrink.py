@@ -234,7 +234,7 @@ class Shrinker:
                 while (smaller := reduction(case)) != case and await self._fails(smaller, what):
                     case = smaller
             except (ValueError, UnavailableError) as error:
-                self.say(f"it cannot be run with {what}: {error}")
+                self.say(f"cannot run the drill with {what}: {error}")
         return case
 
     async def repeat(
@@ -254,7 +254,7 @@ class Shrinker:
         if (text := case.text()) not in self.tallies:
             self.say(f"trying {what}")
             tally = self.tallies[text] = await self.repeat(case, self.repeats.of, self._is_decided)
-            self.say(f"{tally.failed} of {tally.runs} failed")
+            self.say(f"{tally.failed} of {tally.runs} runs failed")
         return self.tallies[text].failed >= self.repeats.needed
 
     def _is_decided(self, tally: Tally) -> bool:

@@ -18,7 +18,7 @@ def knob_of(spec: ClusterSpec) -> Knob:
     if knob is None:
         names = sorted(name for name, other in SYSTEMS.items() if other.knob)
         raise UnavailableError(
-            f"{spec.system} has no manager to tune", hint=f"choose from: {', '.join(names)}"
+            f"{spec.system} has no cluster manager to tune", hint=f"choose from: {', '.join(names)}"
         )
     return knob
 

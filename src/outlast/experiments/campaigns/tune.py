@@ -114,7 +114,9 @@ def disturbed(name: str, amount: float, spec: ClusterSpec) -> TimelineEntry:
     kind, target = DISTURBANCES[name], "primary"
     if name == "dcs":
         if not spec.dcs and not any(service.kind == "monitor" for service in spec.services):
-            raise UnavailableError(f"{spec.system} has neither a DCS nor a monitor", hint="leave dcs out")
+            raise UnavailableError(
+                f"{spec.system} has neither a DCS nor a monitor", hint="remove dcs from --tolerate"
+            )
         target = "dcs-all" if spec.dcs else "monitor"
     if not kind.parameter:
         return TimelineEntry(at_s=FAULT_AT_S, fault=kind.fault, on=target, heal=float(amount))
@@ -154,9 +156,7 @@ class Tuner:
                 assert isinstance(entry.heal, float)
                 changes, outage_s = await self._run(spec, entry, entry.heal + AFTER_S, changes=0)
                 failed = changes > 0 or outage_s is None or (name == "dcs" and outage_s > UNNOTICED_S)
-                self._say(
-                    f"{' '.join(timing)}: {name} of {amount:g} {kind.unit} is {'not ' * failed}forgiven"
-                )
+                self._say(f"{' '.join(timing)}: {name}={amount:g} {kind.unit} was {'not ' * failed}tolerated")
                 return failed
 
             expected = (rule_s[0], rule_s[1] + self._within_s) if name in SILENCES else ()
@@ -193,14 +193,14 @@ class Tuner:
         async with self._free:
             report = await judged(self._executor, ["drill", str(file), "--seed", str(seed)])
         if report is None:
-            raise ClusterError("this machine was too busy to measure a timing", hint="--jobs 1")
+            raise ClusterError("this machine was too busy to measure the timeouts reliably", hint="--jobs 1")
         checks: dict[str, Any] = {check["name"]: check for check in report["checks"]}
         for name, verdicts in (("fault_effects", ("pass",)), ("leader_changes", ("pass", "fail"))):
             if name not in checks or checks[name]["verdict"] not in verdicts:
                 said = "; ".join(
                     check["summary"] for check in checks.values() if check["verdict"] not in ("pass", "fail")
                 )
-                raise ClusterError(f"a run with {entry.fault} proves nothing: {said}")
+                raise ClusterError(f"a run with {entry.fault} was inconclusive: {said}")
         return checks["leader_changes"]["value"], report["outage_s"] if checks["outage"][
             "verdict"
         ] == "pass" else None

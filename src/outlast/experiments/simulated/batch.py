@@ -86,7 +86,7 @@ RESULT_JSON: Final = TypeAdapter(BatchResult)
 def check_simulation(spec: ClusterSpec) -> None:
     """Raise UnavailableError if a cluster cannot be simulated."""
     if obstacle := system(spec.system).simulation_obstacle(spec):
-        raise UnavailableError(obstacle, hint="without --simulate, outlast search uses real clusters")
+        raise UnavailableError(obstacle, hint="omit --simulate to search on real clusters")
 
 
 @contextlib.contextmanager

@@ -27,9 +27,9 @@ _MEANINGS: Final = {
             _ISOLATE: "{on} is cut off from the network{time}",
         },
         "manager gone": {
-            "process_kill (manager)": "the HA manager on {on} is dead{time}",
-            "process_stop (manager)": "the HA manager on {on} is stopped{time}",
-            "process_pause (manager)": "the HA manager on {on} hangs{time}",
+            "process_kill (manager)": "the cluster manager on {on} is killed{time}",
+            "process_stop (manager)": "the cluster manager on {on} is stopped{time}",
+            "process_pause (manager)": "the cluster manager on {on} hangs{time}",
         },
         "server down": {
             # No time for these two: the manager may start the server again before the heal.
@@ -61,7 +61,7 @@ _TARGETS: Final = {
     "sync-standby": "the synchronous standby",
     "dcs-leader": "the DCS leader",
     "dcs-majority": "a majority of the DCS",
-    "dcs-all": "the whole DCS",
+    "dcs-all": "the entire DCS",
 }
 
 

@@ -24,8 +24,8 @@ _ANY_COUNT: Final = 1_000_000
 _TITLE_CHARS: Final = 200
 
 HEADINGS: Final = {
-    FindingKind.LOST_WRITES: "Lost writes",
-    FindingKind.TWO_WRITERS: "Two writers",
+    FindingKind.LOST_WRITES: "Data loss",
+    FindingKind.TWO_WRITERS: "Split brain",
     FindingKind.NO_FAILOVER: "No writable primary",
     FindingKind.NO_REJOIN: "A node does not rejoin",
     FindingKind.SLOW_RECOVERY: "Slow recovery",
@@ -105,7 +105,7 @@ def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScena
     return replace(
         drill,
         title=heading + scenario_sentence(space, scenario.steps, _TITLE_CHARS - len(heading)),
-        description="Proposed by a simulation. The limits on other kinds of finding are lifted.",
+        description="Proposed by a simulation. Limits for other kinds of finding are disabled.",
         checks=judgeable(limits, space.workload),
     )
 

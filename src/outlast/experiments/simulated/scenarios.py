@@ -107,9 +107,9 @@ class ScenarioSpace:
             if fitting := tuple(step for step, refusal in zip(steps, refusals, strict=True) if not refusal):
                 choices.append(fitting)
             else:
-                left_out.append(f"{steps[0].label} is not tried: {refusals[0]}")
+                left_out.append(f"{steps[0].label} is skipped: {refusals[0]}")
         if not choices:
-            raise UnavailableError(f"none of the simulated faults fits this cluster; {left_out[0]}")
+            raise UnavailableError(f"none of the simulated faults apply to this cluster; {left_out[0]}")
         return cls(spec, own_workload(spec), cluster.model.outage_s, tuple(choices), tuple(left_out))
 
     @classmethod

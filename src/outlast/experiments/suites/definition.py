@@ -1,7 +1,7 @@
 """What a suite is, and how one is read from its plugin.
 
 A plugin lists its suite files as ``suites="suites/*.yaml"``. The drills in a directory with the suite's name belong to
-it, whichever plugin has them, and such a directory is a suite even without a file. docs/suites.md lists the keys.
+it, whichever plugin has them, and such a directory is a suite even without a file. ``suite_file`` defines the keys.
 """
 
 from __future__ import annotations
@@ -81,7 +81,9 @@ class Suite:
         known = [*self.drills, *(check.name for check in self.checks), *(case.name for case in self.cases)]
         for name in names:
             if name not in known:
-                raise ConfigError(f"the suite {self.name} has no {name!r}", hint=did_you_mean(name, known))
+                raise ConfigError(
+                    f"the suite {self.name} has no test named {name!r}", hint=did_you_mean(name, known)
+                )
         return replace(
             self,
             drills=tuple(name for name in self.drills if name in names),
@@ -103,7 +105,7 @@ def suite_names() -> tuple[str, ...]:
 def load_suite(name: str) -> Suite:
     """Return a suite by name. Raises ConfigError for an unknown name, and for a mistake in the suite's file."""
     if name not in suite_names():
-        raise ConfigError(f"there is no suite {name}", hint=did_you_mean(name, suite_names()))
+        raise ConfigError(f"unknown suite {name}", hint=did_you_mean(name, suite_names()))
     own = drill_suites().get(name, ())
     suite = declared_suite(name)
     return replace(suite, drills=(*own, *(drill for drill in suite.drills if drill not in own)))
@@ -130,7 +132,7 @@ def _read(name: str, path: Path, package: str | None) -> Suite:
         *((case.name, ("cases", index, "name")) for index, case in enumerate(file.cases)),
     ):
         if test in names:
-            raise document.error(f"the suite has another test called {test}", key, hint="rename one of them")
+            raise document.error(f"the suite already has a test named {test}", key, hint="rename one of them")
         names.add(test)
     cases = tuple(
         Case(
@@ -167,6 +169,6 @@ def _checks(file: SuiteFile, document: Document, package: str | None) -> Iterato
                     f"must be a SuiteCheck or a tuple of them, got {type(check).__name__}", key
                 )
             if unknown := [need for need in check.needs if need not in CAPABILITIES]:
-                message = f"{check.name} needs {unknown[0]}, which is not a capability"
+                message = f"{check.name} requires the unknown capability {unknown[0]}"
                 raise document.error(message, key, hint=did_you_mean(unknown[0], CAPABILITIES))
             yield index, check

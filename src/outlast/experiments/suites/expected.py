@@ -19,7 +19,7 @@ from outlast.systems.weaknesses import Expected as Expected
 FOUND: Final = "expected fail: found"
 NOT_FOUND: Final = "expected fail: not found"
 TOLD: Final = "expected outcome: found"
-UNPROVEN: Final = "this run proves nothing either way"
+UNPROVEN: Final = "this run is inconclusive"
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,9 +89,9 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
         finding = Finding("expected_finding", Verdict.PASS, f"{FOUND}: {figures}", value=", ".join(wrong))
         return _judged_by(member, expected, finding, FOUND)
     if has_passed:
-        summary = f"{NOT_FOUND}: {expected.why}, and this run did not show it"
+        summary = f"{NOT_FOUND}: {expected.why}, but this run did not reproduce that"
         return _judged_by(member, expected, _not_found(member, summary), NOT_FOUND)
-    outcome = f"not what was expected: {', '.join(others)}" if others else UNPROVEN
+    outcome = f"unexpected result from these checks: {', '.join(others)}" if others else UNPROVEN
     return replace(member, expectation=Expectation(outcome, _document(expected)))
 
 
@@ -100,11 +100,11 @@ def _told(run: RunReport, expected: Expected) -> MemberReport:
     counts: Mapping[str, JSON] = run.ops.to_document()
     count = counts.get(expected.told)
     if isinstance(count, int) and count > 0:
-        summary = f"{TOLD}: {count} ops ended {expected.told}: {expected.why}"
+        summary = f"{TOLD}: {count} operations had the outcome {expected.told}: {expected.why}"
         return _judged_by(
             run, expected, Finding("expected_finding", Verdict.PASS, summary, value=count), TOLD
         )
-    summary = f"{NOT_FOUND}: no op ended {expected.told}"
+    summary = f"{NOT_FOUND}: no operation had the outcome {expected.told}"
     return _judged_by(run, expected, _not_found(run, summary, count), NOT_FOUND)
 
 

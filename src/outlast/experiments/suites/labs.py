@@ -67,7 +67,7 @@ class SuiteLabs:
             try:
                 await inner.aclose()
                 if self._request.keep and not replaced:
-                    self._request.say(f"lab {cluster.lab.name} stays up")
+                    self._request.say(f"leaving lab {cluster.lab.name} running")
                 elif self._request.keep:
                     self.trouble += (await take_down(cluster.lab.name)).residue
             except OutlastError as error:

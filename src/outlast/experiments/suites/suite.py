@@ -72,8 +72,8 @@ __all__ = [
 ]
 
 WHOLE_TIMEOUT_S: Final = 120.0
-_WEAKNESS_OF: Final = "it is a weakness of "
-_OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab that is up"
+_WEAKNESS_OF: Final = "this test applies only to "
+_OWN_CLUSTER: Final = "this test needs its own cluster settings, so it cannot run in an existing lab"
 
 
 async def run_suite(
@@ -120,8 +120,8 @@ async def run_suite(
                 task = asyncio.current_task()
                 assert task is not None
                 task.uncancel()
-                ended = f"ended early: interrupted in {turn.name}"
-                finding = expect("ended_early", False, "interrupted before its end")
+                ended = f"ended early: interrupted during {turn.name}"
+                finding = expect("ended_early", False, "interrupted before it finished")
                 report = await _code_report(turn.name, turn.title, spec, [finding], begun, labs, request)
             reports.append(report)
             shown(report)
@@ -129,9 +129,8 @@ async def run_suite(
         await labs.drop()
     if labs.trouble:
         findings = [expect("removed", False, trouble) for trouble in labs.trouble]
-        reports.append(
-            await _code_report("labs", "Every lab is removed whole", spec, findings, now_ns(), labs, request)
-        )
+        title = "Every lab is removed completely"
+        reports.append(await _code_report("labs", title, spec, findings, now_ns(), labs, request))
         shown(reports[-1])
     ran = [report for report in reports if not isinstance(report, SkippedReport)]
     return SuiteReport(
@@ -168,7 +167,7 @@ class _Turn:
     run: Callable[[], Awaitable[MemberReport]]
 
 
-_NOT_BEGUN: Final = partial(SkippedReport, reason="the suite ended before its turn")
+_NOT_BEGUN: Final = partial(SkippedReport, reason="the suite ended before this test started")
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,7 +190,7 @@ def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
     if request.lab is None:
         spec, elsewhere = _routed(spec, drill)
     elif is_external(spec) and "nodes" in drill.cluster.settings:
-        elsewhere = "it needs a cluster with nodes of its own choosing"
+        elsewhere = "this test defines its own nodes, so it cannot run on an attached cluster"
     planned = plan_drill(drill, None)
     sets = (*suite.settings, *request.cluster_overrides, *request.drill_overrides)
     source = request.system or suite.system or drill.cluster.preset or spec.system
@@ -204,7 +203,9 @@ def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest
         return members
     reasons = [refusal(member.planned.drill, member.spec, member.expected) for member in members]
     if all(reasons):
-        raise ConfigError(next(filter(None, reasons), "it has no drills"), file=f"suite {suite.name}")
+        raise ConfigError(
+            next(filter(None, reasons), "it has no drills"), file="the suite has no drills to fast-forward"
+        )
     return [
         member
         if reason is None
@@ -317,11 +318,13 @@ async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request:
             cluster = await labs.cluster(spec)
             for need in check.needs:
                 if not isinstance(cluster, CAPABILITIES[need]):
-                    raise UnavailableError(f"it needs {need}, which {cluster.spec.system} lacks")
+                    raise UnavailableError(
+                        f"this test requires {need}, which {cluster.spec.system} does not support"
+                    )
             await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
             if isinstance(cluster, ConfinesLoad):
                 if not check.confined:
-                    raise UnavailableError("it is not offered on attached clusters")
+                    raise UnavailableError("this test is not available on attached clusters")
                 await cluster.prepare_load()
         begun, watch = now_ns(), OwnWatch()  # what a lab takes to come up is not the check's
         request.say(f"{check.name}: {check.title}")

@@ -19,7 +19,7 @@ from outlast.errors import ConfigError
 def _one_of(known: Mapping[str, object], kind: str) -> Callable[[str], str]:
     def check(name: str) -> str:
         if name not in known:
-            raise problem(f"there is no {kind} {name}", hint=did_you_mean(name, sorted(known)))
+            raise problem(f"unknown {kind} {name}", hint=did_you_mean(name, sorted(known)))
         return name
 
     return check
@@ -35,7 +35,7 @@ def _setting(text: str) -> str:
 
 def _cluster_setting(text: str) -> str:
     if split_overrides([_setting(text)])[1]:
-        raise problem(f"{text} is not a setting of a cluster", hint="set it in a drill or a case")
+        raise problem(f"{text} is not a cluster setting", hint="set it in a drill or a case")
     return text
 
 
@@ -62,7 +62,7 @@ class ExpectedEntry:
     def __post_init__(self) -> None:
         if not self.checks and not self.told:
             raise problem(
-                "needs the checks that are expected to fail", hint="for example checks: [lost_writes]"
+                "must list the checks that are expected to fail", hint="for example checks: [lost_writes]"
             )
 
 
@@ -94,4 +94,4 @@ class SuiteFile:
     def __post_init__(self) -> None:
         for index, case in enumerate(self.cases):
             if case.system is None and self.system is None:
-                raise problem("is required unless the suite has one", "cases", index, "system")
+                raise problem("is required unless the suite sets a system", "cases", index, "system")

@@ -11,11 +11,11 @@ from outlast.report.assessment.wording import count, seconds, sentence
 
 _TITLES: Final = {
     FindingKind.LOST_WRITES: "Data loss",
-    FindingKind.TWO_WRITERS: "Two writers (split brain)",
+    FindingKind.TWO_WRITERS: "Split brain",
     FindingKind.NO_FAILOVER: "No failover",
     FindingKind.NO_REJOIN: "A node does not rejoin",
     FindingKind.SLOW_RECOVERY: "Slow recovery",
-    FindingKind.NEEDLESS_FAILOVER: "Needless demotion or failover",
+    FindingKind.NEEDLESS_FAILOVER: "Unnecessary demotion or failover",
 }
 
 

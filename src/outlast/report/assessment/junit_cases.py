@@ -68,7 +68,7 @@ def _failure_cases(assessment: Assessment) -> Iterator[Element]:
         if row.findings:
             continue
         measured = f"data loss: {row.rpo.text}; downtime: {row.rto.text}"
-        measured += f"; two writers: {row.two_writers}" if row.two_writers else ""
+        measured += f"; split brain: {row.two_writers}" if row.two_writers else ""
         if row.failed and assessment.verdict != "fail":
             yield _skipped("assess.failures", row.title, f"not confirmed. {measured}")
         else:

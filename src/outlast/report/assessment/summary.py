@@ -15,7 +15,7 @@ _WHAT_HAPPENED: Final = {
     FindingKind.NO_FAILOVER: "did not fail over",
     FindingKind.NO_REJOIN: "left a node unable to rejoin",
     FindingKind.SLOW_RECOVERY: "recovered too slowly",
-    FindingKind.NEEDLESS_FAILOVER: "demoted its primary needlessly",
+    FindingKind.NEEDLESS_FAILOVER: "demoted its primary unnecessarily",
 }
 _ENDED_EARLY: Final = {
     "interrupted": "The assessment was interrupted; these are the results so far.",
@@ -40,7 +40,7 @@ def answer(assessment: Assessment) -> str:
     if not all(map(is_intended_wait, accepted)):
         text += ", with data loss that your RPO accepts"
     if any(map(is_intended_wait, accepted)):
-        text += "; by design, writes stop while the primary reaches no standby"
+        text += "; by design, writes stop while the primary cannot reach a standby"
     if outages_s := [failure.outage_s for failure in assessment.tested if failure.outage_s is not None]:
         text += f"; the longest downtime was {seconds(max(outages_s))}"
     if suspected := sum(finding.status == "suspected" for finding in findings):

@@ -20,7 +20,7 @@ from outlast.report.assessment.recovery import (
     rto_objective,
 )
 from outlast.report.assessment.summary import answer, early_end, simulation_note, untested_by_reason
-from outlast.report.assessment.wording import assignments, listed, sentence
+from outlast.report.assessment.wording import assignments, count, listed, sentence
 from outlast.report.lines import Lines, Span, wrap
 
 _LABEL_WIDTH: Final = 11
@@ -32,10 +32,7 @@ _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "remove
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
     """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and the commands that rerun it."""
-    out = Lines(console, 3, _LABEL_WIDTH)
-    below = (early_end(assessment), "bold yellow"), (assessment.cluster, "dim")
-    out.verdict(assessment.verdict, answer(assessment), *below)
-    _recovery_table(out, assessment, verbose)
+    out = _overview(console, assessment, verbose)
     entries = finding_entries(assessment)
     for entry in entries:
         _finding(out, entry, verbose)
@@ -52,6 +49,61 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     out.print()
 
 
+def print_assessment_summary(console: Console, assessment: Assessment, reference: str) -> None:
+    """Print the result, the table, a line for each confirmed finding, and the recommended change.
+
+    Args:
+        console: Where to print.
+        assessment: The assessment.
+        reference: What ``outlast report`` needs to find it.
+    """
+    out, entries = _overview(console, assessment, verbose=False), finding_entries(assessment)
+    confirmed = [entry for entry in entries if entry.finding.status == "confirmed"]
+    if confirmed:
+        out.heading("Confirmed findings")
+    for entry in confirmed:
+        out.prose(
+            _finding_line(entry), lead=(f"{entry.number}. ", "bold red" if entry.fails else "bold yellow")
+        )
+        remedy = entry.finding.remedy
+        if remedy and remedy.verified and not entry.is_recommended and entry.same_fix_as is None:
+            _changes(out, remedy.changes, verbose=False)
+    if (recommended := assessment.recommendation) is not None:
+        proof = "verified" if recommended.verified else "NOT verified as a whole"
+        out.heading(f"Recommended change: {', '.join(assignments(recommended.settings))} ({proof})")
+        _changes(out, recommended.changes, verbose=False)
+    omitted = {"unconfirmed finding": len(entries) - len(confirmed)}
+    if assessment.verdict == "fail":
+        omitted |= {"warning": len(assessment.warnings), "untested case": len(assessment.not_tested)}
+    else:
+        _limits(out, assessment, verbose=False)  # they explain an unknown verdict, and they qualify a pass
+    more = [count(number, noun) for noun, number in omitted.items() if number]
+    more += ["the cause of each finding", "the cost of each fix"] if confirmed else []
+    out.line()
+    out.prose(f"The full report lists {listed(more)}." if more else "")
+    out.line(("Full report: ", "dim"), (f"outlast report {shlex.quote(reference)}", ""))
+    out.print()
+
+
+def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
+    out = Lines(console, 3, _LABEL_WIDTH)
+    below = (early_end(assessment), "bold yellow"), (assessment.cluster, "dim")
+    out.verdict(assessment.verdict, answer(assessment), *below)
+    _recovery_table(out, assessment, verbose)
+    return out
+
+
+def _finding_line(entry: FindingEntry) -> str:
+    finding, remedy = entry.finding, entry.finding.remedy
+    marks = f" ({', '.join(entry.marks)})" if entry.marks else ""
+    others = f" (and {count(len(finding.other_failures), 'other failure')})" if finding.other_failures else ""
+    text = f"{entry.title}{marks}: {finding.failure}{others}."
+    if remedy is None:
+        return f"{text} No fix was verified." if entry.fails else text
+    proof = "verified" if remedy.verified else "NOT verified"
+    return f"{text} Fix: {', '.join(assignments(remedy.settings))} ({proof})."
+
+
 def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
     objectives = assessment.objectives
     rows = recovery_rows(assessment, windows=verbose or objectives.rpo_s is not None)
@@ -62,7 +114,7 @@ def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
         [(text, "dim") for text in ("Your objective", rpo_objective(objectives), rto_objective(objectives))],
     ]
     for row in rows:
-        title = row.title + (" (two writers)" if row.two_writers else "")
+        title = row.title + (" (split brain)" if row.two_writers else "")
         table.append([(title, ""), _cell(row.rpo), _cell(row.rto, row.footnote)])
     rpo_width, rto_width = (max(len(cells[column][0]) for cells in table) for column in (1, 2))
     titles = [wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
@@ -162,7 +214,7 @@ def _changes(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None
     for first, *others in () if verbose else groups:
         if others:
             files = listed([change.file for change in others])
-            out.prose(f"Change {files} like {first.file}.", lead=_BULLET)
+            out.prose(f"Change {files} in the same way as {first.file}.", lead=_BULLET)
     for text, command in steps_of(changes):
         out.prose(text, lead=_BULLET)
         if command:
