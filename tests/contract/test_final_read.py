@@ -45,7 +45,7 @@ async def test_nothing_is_read_while_a_commit_waits_for_its_standby(
             cluster.connect.return_value = await psycopg.AsyncConnection.connect(
                 postgres.dsn, autocommit=True
             )
-            with pytest.raises(ClusterError, match="1 of them wait on n1"):
+            with pytest.raises(ClusterError, match="1 commit is still waiting on n1"):
                 await sql_final_read.SqlFinalRead(cluster, []).read()
         finally:
             postgres.query(f"SELECT pg_terminate_backend({writer.info.backend_pid})")

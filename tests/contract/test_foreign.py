@@ -48,11 +48,11 @@ def test_a_server_that_swallows_everything_is_given_up_on(postgres: Server) -> N
 @pytest.mark.parametrize(
     ("words", "code", "message"),
     [
-        (["--dsn", "postgresql://u:sesame@127.0.0.1:1/db"], 64, "holds a password"),
-        (["--dsn", "sesame sesame"], 64, "not a libpq connection string"),
-        (["--dsn", "host=127.0.0.1 port=sesame"], 64, "not a port"),
-        (["--dsn", "host=a,b,c port=1,2"], 64, "lists 2 of port for 3 hosts"),
-        (["--dsn", "host=127.0.0.1 port=1 user=u connect_timeout=1"], 1, "no server answers"),
+        (["--dsn", "postgresql://u:sesame@127.0.0.1:1/db"], 64, "must not contain a password"),
+        (["--dsn", "sesame sesame"], 64, "not a valid libpq connection string"),
+        (["--dsn", "host=127.0.0.1 port=sesame"], 64, "not a valid port number"),
+        (["--dsn", "host=a,b,c port=1,2"], 64, "got 2 port values for 3 hosts"),
+        (["--dsn", "host=127.0.0.1 port=1 user=u connect_timeout=1"], 1, "cannot connect to any server"),
         (["--dsn", "host=127.0.0.1", "--watch"], 64, "--watch"),
     ],
 )
@@ -62,5 +62,5 @@ def test_a_bad_string_is_refused_and_its_password_never_told(
     done = outlast("status", *words)
     assert (done.code, done.out) == (code, ""), done.err
     assert message in done.err
-    assert "sesame" not in done.err.replace("'sesame' is not a port", "")
+    assert "sesame" not in done.err.replace("'sesame' is not a valid port number", "")
     assert "Traceback" not in done.err

@@ -53,7 +53,7 @@ def test_postgresql_agrees_on_which_rules_it_can_load(tmp_path: Path) -> None:
     ("rules", "refusal"),
     [
         (["host all all <node_ip>/16 md5"], "cannot load the rule"),
-        (["host all @admins all md5"], "no file admins"),
+        (["host all @admins all md5"], "the file admins does not exist"),
         (["host all all 0.0.0.0/0 reject"], "locks out the lab's role postgres"),
         (["host replication all samenet ident"], "locks out the lab's role replicator"),
         (["host all postgres all md5", "host all all all reject"], None),

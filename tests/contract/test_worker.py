@@ -341,8 +341,8 @@ def test_a_config_that_cannot_work_is_one_clear_error(tmp_path: Path) -> None:
     for wrong, said in (
         ({"workload": "nope"}, "workload: unknown workload nope"),
         ({"colour": 1}, "c.json: colour: unknown key in the worker configuration"),
-        ({"dsn": "host=a password=secret"}, "hint: put it into a 0600 file"),
-        ({"dsn": "what?"}, "dsn: is not a connection string"),
+        ({"dsn": "host=a password=secret"}, "hint: store the password in a file with mode 0600"),
+        ({"dsn": "what?"}, "dsn: invalid connection string"),
     ):
         code, stderr = run({**good, **wrong})
         assert (code, "Traceback" in stderr) == (64, False)

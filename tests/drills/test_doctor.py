@@ -116,7 +116,7 @@ async def test_a_stalled_replication_is_found(cluster: Cluster) -> None:
                 await connection.execute(
                     "CREATE TABLE stalled AS SELECT repeat('x', 100) FROM generate_series(1, 30000)"
                 )
-                await trouble(up, "replication", "bytes behind and does not move")
+                await trouble(up, "replication", "replication is stalled with a lag of")
                 await connection.execute("DROP TABLE stalled")
         finally:
             await up.lab.hosts[node].signal(signal.SIGCONT, pids=[row[0]])
@@ -137,7 +137,9 @@ async def test_rows_that_one_node_holds_otherwise_are_found(cluster: Cluster) ->
         await _rewrite(up, node, row[0])
         try:
             await trouble(
-                up, "same data", f"{node} holds other rows than {primary}: {up.spec.database}.public.doctored"
+                up,
+                "same data",
+                f"table {up.spec.database}.public.doctored differs between {node} and {primary}",
             )
         finally:
             connection = await up.connect(primary, database=up.spec.database)

@@ -39,6 +39,6 @@ async def test_a_lab_is_told_as_status_tells_it_and_a_failover_to_the_synchronou
         name: name == sync for name in names if name != ours.primary
     }
     headless = await look(dsn(cluster, sync))
-    assert "no primary was reached" in headless.missing
+    assert "no primary is reachable" in headless.missing
     humble = await look(dsn(cluster, *names, user=cluster.spec.user))
     assert not any("pg_monitor" in remark for remark in humble.remarks), "the application's user may look"

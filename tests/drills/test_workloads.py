@@ -55,7 +55,9 @@ async def test_transactions_are_sent_as_fast_as_answers_come_and_none_is_lost(ru
 
 
 async def test_a_load_without_its_tables_is_refused_with_the_servers_words(run: Any) -> None:
-    with pytest.raises(ClusterError, match=r"healthcare cannot be made on .*audit_log"):
+    with pytest.raises(
+        ClusterError, match=r"cannot create the tables for the workload healthcare on .*audit_log"
+    ):
         await run(drill("{healthcare: {clients: 4}}"))
 
 

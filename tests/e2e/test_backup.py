@@ -64,7 +64,7 @@ def test_what_a_mistake_deleted_is_restored_and_a_gap_in_the_archive_is_an_error
         assert sql("select count(*) from kept", user) == "0"  # the cluster is left as it was
         assert outlast("inject", "archive_lost", "--on", "primary", user=user).code == 0
         sql("insert into kept values (1)", user)
-        refused(outlast("restore", "--latest", user=user), 1, "lost to every restore")
+        refused(outlast("restore", "--latest", user=user), 1, "the missing WAL cannot be restored")
 
 
 @pytest.mark.slow
@@ -78,14 +78,14 @@ def test_restores_are_asked_removed_refused_and_broken_archives_seen(user: str) 
         assert [one["label"] for one in there["backups"]] == [made.json["label"]]
         assert there["archive"]["last"] >= made.json["wal_stop"]
         refused(outlast("restore", "--to", "2020-01-01", user=user), 64, "before the end of the first backup")
-        refused(outlast("restore", "--to", "2999-01-01", user=user), 64, "has not come yet")
+        refused(outlast("restore", "--to", "2999-01-01", user=user), 64, "is in the future")
         refused(outlast("restore", "--to", "when it was well", user=user), 64, "is not a valid timestamp")
         refused(outlast("restore", "--latest", "--name", "p", user=user), 64, "specify only one of")
-        refused(outlast("restore", "--name", "nowhere", user=user), 1, "a restore point of that name")
+        refused(outlast("restore", "--name", "nowhere", user=user), 1, "a restore point with that name")
         sql("create table kept (n int)", user)
         now = datetime.now(UTC).isoformat()  # nothing is committed after it, until the restore itself commits
         assert outlast("restore", "--to", now, "--node", "again", user=user).code == 0
-        refused(outlast("restore", "--node", "again", user=user), 64, "there is a host again already")
+        refused(outlast("restore", "--node", "again", user=user), 64, "a host named again already exists")
         refused(outlast("restore", "--node", "../x", user=user), 64, "../x")
         status = outlast("status", "--json", user=user).json
         assert status["ready"]
@@ -97,7 +97,7 @@ def test_restores_are_asked_removed_refused_and_broken_archives_seen(user: str) 
             broken = outlast("inject", fault, "--on", "primary", "--json", user=user)
             assert broken.code == 0, broken.err + broken.out
             sql("insert into kept values (1)", user)
-            refused(outlast("restore", "--latest", user=user), 1, "lost to every restore")
+            refused(outlast("restore", "--latest", user=user), 1, "the missing WAL cannot be restored")
             if fault == "archive_silent":
                 assert archive_is(user) == "bad"
             assert outlast("heal", user=user).code == 0
@@ -109,7 +109,9 @@ def test_restores_are_asked_removed_refused_and_broken_archives_seen(user: str) 
 
 def test_a_lab_without_an_archive_and_a_server_that_pgbackrest_cannot_read_are_refused() -> None:
     refused(
-        outlast_in_process("up", "patroni", *BACKUP, "--set", "version=18"), 64, "cannot read PostgreSQL 18"
+        outlast_in_process("up", "patroni", *BACKUP, "--set", "version=18"),
+        64,
+        "does not support PostgreSQL 18",
     )
     refused(outlast_in_process("up", "etcd", *BACKUP), 64, "requires PostgreSQL")
     refused(outlast_in_process("drill", "point-in-time", "--set", "backup=off"), 64, "backup=on")

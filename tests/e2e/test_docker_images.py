@@ -64,8 +64,8 @@ def test_a_system_runs_on_the_postgresql_of_a_users_image(system: str, more: lis
     ("words", "reason"),
     [
         (["--image", "nowhere:1"], "docker pull nowhere:1"),
-        (["--image", BASE_IMAGE], "has no PostgreSQL"),
-        (["--image", DEBIAN, "--set", "version=17"], "has no PostgreSQL 17; found: 15."),
+        (["--image", BASE_IMAGE], "does not contain PostgreSQL"),
+        (["--image", DEBIAN, "--set", "version=17"], "does not contain PostgreSQL 17; found: 15."),
         (["--image", DEBIAN, "--runtime", "netns"], "an image requires the docker runtime"),
     ],
 )

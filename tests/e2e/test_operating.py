@@ -115,7 +115,7 @@ def test_settings_change_on_every_node_and_go_back_when_one_does_not_take_them(l
     refused(outlast("set", "wrok_mem=1MB"), "wrok_mem", 64)
     refused(outlast("set", "port=1"), "manager", 64)
     refused(outlast("set", "work_mem"), "NAME=VALUE", 64)
-    refused(outlast("set", "shared_buffers=900GB"), "the old values are back")
+    refused(outlast("set", "shared_buffers=900GB"), "the previous values were restored")
     assert outlast("status", "--json").json["ready"]
     assert outlast("add-node", "late", "--json").code == 0
     asked = outlast("psql", "--node", "late", "-At", "-c", "show work_mem")

@@ -136,4 +136,4 @@ async def test_clients_and_servers_verify_each_other() -> None:
 def test_a_postgresql_without_openssl_is_refused() -> None:
     wheel = next(install for install in installed() if install.source == "wheel")
     done = outlast("up", "--set", "tls=on", "--bin", f"postgres={wheel.bin_dir}")
-    assert (done.code, "built with OpenSSL" in " ".join(done.err.split())) == (64, True), done.err
+    assert (done.code, "with OpenSSL support" in " ".join(done.err.split())) == (64, True), done.err

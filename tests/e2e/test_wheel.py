@@ -76,5 +76,8 @@ def test_the_driver_kit_comes_with_the_wheel_and_counts_what_it_skips(
 ) -> None:
     only = "workload.drivers.only=pgjdbc-blind-retry,node-pg-hardened,libpq-hardened,asyncpg"
     done = run([installed / "outlast", "drill", "drivers-unknown-commit", "--set", only, "--json"], tmp_path)
-    assert "pgjdbc-blind-retry (2 doubled)" in done.stdout, done.stdout + done.stderr
-    assert "2 skipped for lack of a toolchain: asyncpg-documented, asyncpg-hardened" in done.stdout
+    assert "pgjdbc-blind-retry (2 duplicated)" in done.stdout, done.stdout + done.stderr
+    assert (
+        "2 skipped because the toolchain is not installed: asyncpg-documented, asyncpg-hardened"
+        in done.stdout
+    )

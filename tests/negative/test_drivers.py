@@ -53,7 +53,7 @@ def test_a_driver_is_not_blamed_for_the_outage_of_the_cluster(tmp_path: Path) ->
     run = history(tmp_path, GOOD)
     finding = Reconnect(10, ("pgx-hardened", "libpq-hardened")).check(run, 0)
     assert (finding.verdict, finding.value) == (Verdict.PASS, 2.0)
-    assert "1 skipped for lack of a toolchain: libpq-hardened" in finding.summary
+    assert "1 skipped because the toolchain is not installed: libpq-hardened" in finding.summary
     assert ExactlyOnce().check(run, 0).verdict is Verdict.PASS
 
 
@@ -75,10 +75,10 @@ def test_a_driver_that_is_late_fails(tmp_path: Path, attempts: list[Attempt], wo
     ("more", "extra", "missing", "words"),
     [
         ([], [], [20, 21], "1 lost"),
-        ([], [], [21], "1 half written"),
-        ([(10, 2.4, Outcome.INFO, "08006")], [20, 21], [], "1 doubled"),
-        ([], [20, 21], [], "1 doubled, 1 applied behind the program's back"),
-        ([(500, 6, Outcome.FAIL, "08006")], [1000, 1001], [], "1 applied behind the program's back"),
+        ([], [], [21], "1 partially written"),
+        ([(10, 2.4, Outcome.INFO, "08006")], [20, 21], [], "1 duplicated"),
+        ([], [20, 21], [], "1 duplicated, 1 applied without the program's knowledge"),
+        ([(500, 6, Outcome.FAIL, "08006")], [1000, 1001], [], "1 applied without the program's knowledge"),
     ],
 )
 def test_an_order_that_is_not_stored_exactly_once_fails(tmp_path, more, extra, missing, words) -> None:

@@ -21,7 +21,7 @@ from outlast.clusters.lookup import labs
         (["drill", "postgres-kill", "--set", "checks.acked_list=0"], "acked_list"),
         (["suite", "failover", "--set", "checks.acked_list=0"], "acked_list"),
         (["matrix", "--drills", "postgres-kill", "--set", "checks.acked_list=0"], "acked_list"),
-        (["drill", "isolation", "--system", "etcd"], "needs PostgreSQL servers"),
+        (["drill", "isolation", "--system", "etcd"], "requires PostgreSQL"),
         (["status"], "no lab is running"),
         (["status", "--lab", "none"], "none"),
         (["down", "--lab", "none"], "none"),

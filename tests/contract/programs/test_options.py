@@ -21,7 +21,7 @@ ALWAYS = "postgresql.parameters.archive_mode=always"
     ("setting", "message"),
     [
         (ALWAYS, "set pgbackrest.archive-mode-check=off"),
-        ("postgresql.parameters.archive_mode=off", "no backup with"),
+        ("postgresql.parameters.archive_mode=off", "cannot take backups with"),
         ("pgbackrest.compress-type=zip", "'zip' is not allowed"),
         ("pgbackrest.archive-push-queue-max=much", "'much' is not valid"),
         ("pgbackrest.archive-async=perhaps", "archive-async"),

@@ -57,7 +57,7 @@ def test_haproxy_s_settings_are_the_person_s_and_what_it_refuses_is_said() -> No
     assert "OPTIONS /leader" in text and "OPTIONS /replica" in text
     assert registry.refused(spec) is None
     refused = registry.refused(load_cluster("patroni", [services, "haproxy.timeout_client=999999999d"]))
-    assert refused is not None and "HAProxy refuses" in refused
+    assert refused is not None and "HAProxy rejected" in refused
 
 
 @needs("pgbouncer")

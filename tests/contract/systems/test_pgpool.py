@@ -207,7 +207,7 @@ async def test_servers_rebuilt_later_have_the_settings_of_now_and_a_removed_one_
     await wait_until_ready(cluster, 30)
     old = await cluster.primary()
     assert old is not None
-    with pytest.raises(ClusterError, match="the old values are back"):
+    with pytest.raises(ClusterError, match="the previous values were restored"):
         await set_parameters(cluster, {"shared_preload_libraries": "no_such_library"}, print)
     await set_parameters(cluster, {"max_connections": "130"}, print)
     # Its agent rebuilds the old primary: with fewer connections than the new one has, that would not start.

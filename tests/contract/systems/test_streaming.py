@@ -52,7 +52,7 @@ def test_the_primary_moves_and_no_two_nodes_ever_take_writes(
         await cluster.start_node("pg-node-2")
         await wait_until_ready(cluster, 20)
         assert await alone.ask("127.0.0.1", "SELECT to_regclass('only_here') IS NULL", 10) == "t"
-        assert "pg_rewind says: pg_rewind: Done!" in (cluster.lab.folder / "operator.log").read_text()
+        assert "pg-node-2: pg_rewind: Done!" in (cluster.lab.folder / "operator.log").read_text()
         # With a standby silent that may hold the last acknowledged write, nobody is promoted.
         silent = next(node.name for node in cluster.spec.nodes if node.name != new)
         await cluster.lab.hosts[silent].power_off()
@@ -78,7 +78,7 @@ def test_a_server_that_cannot_be_rewound_is_copied_anew(
         await cluster.start_node("pg-node-1")
         await wait_until_ready(cluster, 30)
         assert (
-            "pg-node-1 cannot be rewound, so it is copied anew"
+            "cannot rewind pg-node-1, so it will be rebuilt from a base backup"
             in (cluster.lab.folder / "operator.log").read_text()
         )
 

@@ -67,5 +67,7 @@ def test_libraries_that_this_machine_lacks_do_not_stop_an_import(tmp_path: Path,
 
 def test_a_mistyped_cluster_is_named_as_the_mistake(patroni: str) -> None:
     done = outlast_in_process("import", patroni, "--cluster", "shpo")
-    assert done.code == 64 and "--cluster shpo: the files describe no cluster of that name" in done.err
+    assert (
+        done.code == 64 and "--cluster shpo: the files do not describe a cluster with that name" in done.err
+    )
     assert "--format" not in done.err

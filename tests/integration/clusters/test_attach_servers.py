@@ -95,7 +95,7 @@ async def test_refused_functions_are_named_and_the_cluster_is_still_healthy(
     revoke(servers, pattern)
     found = await look(servers.dsn())
     assert as_view(found).ready and [node.role for node in found.nodes] == ["primary", "standby"]
-    assert sum(" refuses pg_" in remark for remark in found.remarks) == 2
+    assert sum(" denies access to pg_" in remark for remark in found.remarks) == 2
     if pattern in (WAL, "pg_current_wal_lsn", "last_wal_replay"):
         assert {(node.lsn, node.lag_bytes) for node in found.nodes} == {(None, None)}
 
@@ -105,7 +105,7 @@ async def test_only_what_is_revoked_counts_as_refused(servers: PlainServers, rev
     if revoked:
         revoke(servers, revoked)
     found = await look(servers.dsn())
-    refused = [remark.partition(" refuses ")[2].partition(";")[0] for remark in found.remarks]
+    refused = [remark.partition(" denies access to ")[2].partition(", so ")[0] for remark in found.remarks]
     assert [names for names in refused if names] == [revoked] * 2 * bool(revoked)
     assert [(node.timeline, node.lsn is not None) for node in found.nodes] == [(1, True)] * 2
 
@@ -119,7 +119,7 @@ def test_a_load_runs_without_wal_functions_in_the_mode_of_that_moment(
     servers.wait_for("db2")
     done = outlast("load", workload, "--duration", "2s", "--rate", "20/s", "--json")
     assert (done.json["sync"], done.json["replicas_equal"]) == ("on", True), done.err
-    assert "refuses pg_current_wal_lsn" in done.err and "sync was off" in done.err
+    assert "denies access to pg_current_wal_lsn" in done.err and "sync was off" in done.err
     if workload == "append":
         verdicts = {check["name"]: check["verdict"] for check in done.json["checks"]}
         assert (done.json["acked_lost"], verdicts["split_brain"]) == (0, "unknown")

@@ -57,7 +57,7 @@ async def test_an_archivers_confirmation_does_not_make_a_failover_safe(
     until(lambda: len(servers.sql(waited_for)) == names.count("db"), "the senders to reload")
     found = await look(servers.dsn("db1"))
     assert (found.failover.to, found.failover.acked_safe) == ("db2", safe)
-    assert not any("writes hang" in remark for remark in found.remarks)
+    assert not any("writes are blocked" in remark for remark in found.remarks)
 
 
 async def test_with_a_synchronous_archiver_alone_there_is_nowhere_to_fail_over(servers: PlainServers) -> None:

@@ -89,8 +89,8 @@ async def test_a_damaged_build_is_replaced(channel: Path) -> None:
 @pytest.mark.parametrize(
     ("version", "reason"),
     [
-        ("39", "no such version; its newest is 37"),
-        ("37.5", "it has 37.1"),
+        ("39", "version not found; the newest available version is 37"),
+        ("37.5", "available versions: 37.1"),
         ("37", "does not run on this machine"),
     ],
 )
@@ -162,5 +162,5 @@ def test_the_mirror_proxy_and_authority_of_a_condarc_are_used(tmp_path: Path) ->
 
 async def test_a_malformed_condarc_is_named(tmp_path: Path) -> None:
     (tmp_path / ".condarc").write_text("channel_alias: [")
-    with pytest.raises(UnavailableError, match=r"\.condarc: cannot be read"):
+    with pytest.raises(UnavailableError, match=r"\.condarc: not a valid conda configuration file"):
         await fetch("37", quiet)

@@ -115,7 +115,7 @@ def test_attempts_overlap_and_are_recorded_with_id_outcome_and_error(tmp_path: P
         (1, Outcome.INFO, "08006 gone"),
         (2, Outcome.OK, None),
         (1, Outcome.FAIL, "25006"),
-        (3, Outcome.INFO, "unreported before its retry"),
+        (3, Outcome.INFO, "the program retried this operation without reporting its outcome"),
     ]
     assert ops.invoke_ns[attempts[1]] < ops.complete_ns[attempts[0]]
 

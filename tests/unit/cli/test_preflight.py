@@ -86,7 +86,7 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} primary", "needs: [has-monitor]", "needs has-monitor, which patroni lacks"),
         (f"{KILL} primary", "route: pgpool", "has no pgpool route"),
         (f"{KILL} primary", "workload: log", "route log-primary, which patroni does not provide"),
-        (f"{KILL} primary", "checks: {restorable: true}", "keeps none"),
+        (f"{KILL} primary", "checks: {restorable: true}", "requires a WAL archive"),
         (f"{KILL} primary", "cluster: {preset: repmgr, repmgr: {no_such: 1}}", "no_such"),
         (f"{KILL} primary", "cluster: {patroni: {ttl: 5}}", "d.yaml:5: cluster: Patroni requires"),
         (f"{KILL} primary", "cluster: {dcs: 2}", "d.yaml:5: cluster.dcs: must have 1, 3"),

@@ -21,7 +21,7 @@ from outlast.cli.main import run
         (["--system", "nonsense"], "nonsense"),
         (["--set", "nonsense=1"], "nonsense"),
         (["--lab", "nowhere"], "lab nowhere does not exist"),
-        (["--set", "duration=5s"], "is the soak's own"),
+        (["--set", "duration=5s"], "cannot be overridden in a soak"),
         (["--set", "checks.nonsense=5"], "there is no check nonsense"),
         (["--set", "checks.replay_lag_s=fast"], "checks.replay_lag_s"),
         (["--set", "checks.read_errors=0.5"], "must be a whole number"),

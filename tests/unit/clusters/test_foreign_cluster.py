@@ -56,13 +56,13 @@ def test_asynchronous_standbys_cost_what_they_lack_and_the_nearest_is_best() -> 
         ("near", 1024, 0.5, False),
         ("far", MIB, 2.0, False),
     ]
-    assert "wait for no standby" in found[0].why
+    assert "replication is asynchronous" in found[0].why
 
 
 def test_a_synchronous_standby_costs_nothing_acknowledged() -> None:
     safe, why = loss_of(primary(standby("a", 10, "sync"), synchronous_standby_names="a"))
     assert safe
-    assert "not acknowledged" in why
+    assert "has every acknowledged commit" in why
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_a_synchronous_standby_costs_nothing_acknowledged() -> None:
             primary(
                 standby("a", 0, "quorum"), standby("b", 0, "quorum"), synchronous_standby_names="ANY 1 (a, b)"
             ),
-            "need not be among them",
+            "this one may be behind",
         ),
         (
             primary(
@@ -109,10 +109,10 @@ def test_the_worse_of_two_looks_counts() -> None:
 def test_no_standby_no_primary_and_two_primaries_are_told() -> None:
     alone = describe(("a:1",), [ServerSighting("a", 1, primary())], None)
     assert (alone.ready, alone.failover.to) == (True, None)
-    assert "backups" in alone.failover.why
+    assert "restore from backup" in alone.failover.why
     headless = describe(("b:1",), [ServerSighting("b", 1, follower())], None)
     assert (headless.ready, headless.primary) == (False, None)
-    assert "follow 10.0.0.1:5432" in headless.missing
+    assert "replicate from 10.0.0.1:5432" in headless.missing
     split = describe(
         ("a:1", "c:1"), [ServerSighting("a", 1, primary()), ServerSighting("c", 1, primary())], None
     )
@@ -144,10 +144,13 @@ def test_a_standby_that_does_not_answer_is_shown_as_its_primary_sees_it() -> Non
     [
         (primary(fsync="off"), "fsync = off"),
         (primary(data_checksums="off", wal_log_hints="off"), "pg_rewind"),
-        (primary(synchronous_standby_names="gone"), "writes hang"),
-        (primary(standby("a", 0, "sync"), synchronous_standby_names="a"), "no other standby"),
-        (replace(primary(), slots=(SeenSlot("s", "physical", True, 0, "lost"),)), "slot s is lost"),
-        (replace(primary(), slots=(SeenSlot("s", "physical", False, 2 * 1024**3, "extended"),)), "2048 MiB"),
+        (primary(synchronous_standby_names="gone"), "writes are blocked"),
+        (primary(standby("a", 0, "sync"), synchronous_standby_names="a"), "no spare standby"),
+        (
+            replace(primary(), slots=(SeenSlot("s", "physical", True, 0, "lost"),)),
+            "slot s has wal_status lost",
+        ),
+        (replace(primary(), slots=(SeenSlot("s", "physical", False, 2 * 1024**3, "extended"),)), "2,048 MiB"),
         (replace(primary(), sees_all=False), "pg_monitor"),
     ],
 )

@@ -34,10 +34,10 @@ ALWAYS = "postgresql.parameters.archive_mode=always"
         ("patroni", ["etcd.program=newest"], "any, embedded, machine"),
         ("patroni", ["etcd=[]"], "any, embedded, machine"),
         ("repmgr", [QUOTA], "does not use etcd"),
-        ("patroni", ["pgbackrest.archive-async=on"], "only with backup=on"),
-        ("patroni", ["backup=on", "pgbackrest.repo1-path=/x"], "one repository"),
+        ("patroni", ["pgbackrest.archive-async=on"], "require backup=on"),
+        ("patroni", ["backup=on", "pgbackrest.repo1-path=/x"], "a single repository"),
         ("patroni", ["backup=on", "pgbackrest.repo1-cipher-pass=x"], "passphrase"),
-        ("patroni", ["backup=on", "pgbackrest.proces-max=2"], "not a pgBackRest option"),
+        ("patroni", ["backup=on", "pgbackrest.proces-max=2"], "unknown or unsupported pgBackRest option"),
     ],
 )
 def test_an_option_that_cannot_take_effect_is_refused(preset: str, sets: list[str], message: str) -> None:

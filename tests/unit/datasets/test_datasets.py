@@ -70,10 +70,10 @@ def test_what_copy_would_take_for_something_else_is_escaped() -> None:
 @pytest.mark.parametrize(
     ("preset", "settings", "words"),
     [
-        ("patroni", ["dataset=shop", "dataset_rows=100"], "no further rows"),
+        ("patroni", ["dataset=shop", "dataset_rows=100"], "cannot generate additional rows"),
         ("patroni", ["dataset_rows=100"], "requires a dataset"),
         ("patroni", ["dataset=healthcare", "dataset_rows=3"], "30"),
-        ("etcd", ["dataset=healthcare"], "no PostgreSQL servers"),
+        ("etcd", ["dataset=healthcare"], "requires PostgreSQL"),
     ],
 )
 def test_rows_that_cannot_be_made_are_refused(preset: str, settings: list[str], words: str) -> None:

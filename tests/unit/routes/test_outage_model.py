@@ -20,7 +20,7 @@ def cluster(**settings):
 @pytest.mark.parametrize("route", ["haproxy", "pgbouncer"])
 def test_slow_health_checks_extend_the_allowed_outage(route):
     model = outage_model(cluster(downinter="3s", fastinter="1500", rise=3), route)
-    assert (model.outage_s, model.reason) == (32.0, "ttl and so on + 6 s for HAProxy's checks")
+    assert (model.outage_s, model.reason) == (32.0, "ttl and so on + 6 s for HAProxy's health checks")
 
 
 def test_quick_checks_and_a_direct_route_add_nothing():

@@ -59,11 +59,11 @@ def test_a_stored_drill_keeps_its_timeouts(timeouts: str) -> None:
         ("append", "{query: true}", "from 10ms"),
         ("append", "{keepalives_idle: 500ms}", "a whole number of seconds"),
         ("append", "{keepalives_count: 2s}", "from 1 to 127"),
-        ("drivers", "none", "own timeouts are under test"),
+        ("drivers", "none", "tests each driver's own timeouts"),
         ("kv", "{query: 1s}", "does not use libpq"),
         ("cdc", "{query: 1s}", "consumer"),
         ("pgbench", "{query: 1s}", "PGCONNECT_TIMEOUT"),
-        ("pgbench", "{connect: 1s}", "whole seconds from 2"),
+        ("pgbench", "{connect: 1s}", "an integer number of seconds, at least 2"),
     ],
 )
 def test_a_timeout_that_cannot_be_honoured_is_refused(workload: str, timeouts: str, message: str) -> None:

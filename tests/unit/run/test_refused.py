@@ -36,5 +36,5 @@ def test_a_check_that_does_not_exist_is_refused_with_those_that_do() -> None:
 def test_a_drill_is_refused_on_a_cluster_without_what_it_needs() -> None:
     planned = plan_drill(drill("append"), None)
     cluster = cast(Any, SimpleNamespace(spec=load_cluster("raftlog")))
-    with pytest.raises(UnavailableError, match="needs PostgreSQL servers, which raftlog lacks"):
+    with pytest.raises(UnavailableError, match="requires PostgreSQL, which raftlog does not use"):
         prepare_drill(planned, cluster)

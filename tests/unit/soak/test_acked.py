@@ -89,11 +89,11 @@ def test_rows_as_acknowledged_are_held_look_after_look_whatever_was_sealed(table
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        ({7: (7, -1, 5, BIG - 7, 0)}, "row 7 (write_batch_1-row_6) on n1, n2 has another value"),
-        ({7: None}, "row 7 (write_batch_1-row_6) on n1, n2 is gone"),
-        ({2: (2, 11, BIG + 2, BIG - 2, 0)}, "row 2 (write_batch_1-row_1) on n1, n2 is as it was before its update"),
-        ({31: (31, -1, 5, 5, 0)}, "row 31 (no value of ours) on n1, n2 was written by nobody"),
-        ({30: None}, "row 30 (write_batch_3-row_9) on n1, n2 is gone"),
+        ({7: (7, -1, 5, BIG - 7, 0)}, "row 7 (write_batch_1-row_6) on n1, n2 has a different value"),
+        ({7: None}, "row 7 (write_batch_1-row_6) on n1, n2 is missing"),
+        ({2: (2, 11, BIG + 2, BIG - 2, 0)}, "row 2 (write_batch_1-row_1) on n1, n2 is missing a committed update"),
+        ({31: (31, -1, 5, 5, 0)}, "row 31 (unrecognized value) on n1, n2 was not written by the workload"),
+        ({30: None}, "row 30 (write_batch_3-row_9) on n1, n2 is missing"),
     ],
 )  # fmt: skip
 def test_a_changed_row_is_told_at_the_next_look(
@@ -142,7 +142,7 @@ def test_a_lost_row_whose_id_another_has_now_is_told(table: Table) -> None:
     table.now_ns += 1000
     table.rows[31] = (31, 99, 77, 78, 0)
     assert lost[1] == 40
-    assert table.look() == ["row 31 (write_batch_4-row_0) is gone, and another has its id"]
+    assert table.look() == ["row 31 (write_batch_4-row_0) is missing, and another row has its id"]
 
 
 def test_what_was_acknowledged_after_the_look_began_need_not_be_seen_by_it(table: Table) -> None:

@@ -114,13 +114,16 @@ def test_rows_that_are_as_acknowledged_pass() -> None:
     ("held", "kind", "words"),
     [
         ([row(1, state=300, at_us=5), row(2, number=-1)], "altered", "row 2 (write_batch_1-row_1) on n1, n2 has"),
-        ([row(1, state=300, at_us=5), row(2, fixed=7)], "altered", "another value or time of insertion"),
-        ([row(1, state=999, at_us=5), row(2)], "altered", "row 1 (write_batch_1-row_0) on n1, n2 has another type"),
-        ([row(1, state=300, at_us=5), row(2, state=1, at_us=-1)], "altered", "another type or time of update"),
-        ([row(1, state=300, at_us=5), row(2, state=1, at_us=6)], "altered", "no update took it"),
-        ([row(1, state=300, at_us=5)], "missing", "row 2 (write_batch_1-row_1) on n1, n2 is gone"),
-        ([*WHOLE, row(3, number=-1)], "foreign", "row 3 (no value of ours) on n1, n2 was written by nobody"),
-        ([*WHOLE, row(3, number=12)], "foreign", "was written by nobody"),
+        ([row(1, state=300, at_us=5), row(2, fixed=7)], "altered", "a different value or insert timestamp"),
+        ([row(1, state=999, at_us=5), row(2)], "altered",
+         "row 1 (write_batch_1-row_0) on n1, n2 has a different operation type"),
+        ([row(1, state=300, at_us=5), row(2, state=1, at_us=-1)], "altered",
+         "a different operation type or update timestamp"),
+        ([row(1, state=300, at_us=5), row(2, state=1, at_us=6)], "altered", "the workload did not update it"),
+        ([row(1, state=300, at_us=5)], "missing", "row 2 (write_batch_1-row_1) on n1, n2 is missing"),
+        ([*WHOLE, row(3, number=-1)], "foreign",
+         "row 3 (unrecognized value) on n1, n2 was not written by the workload"),
+        ([*WHOLE, row(3, number=12)], "foreign", "was not written by the workload"),
     ],
 )  # fmt: skip
 def test_a_row_changed_behind_our_back_is_named(held: list[list[int]], kind: str, words: str) -> None:
@@ -158,14 +161,16 @@ def test_a_row_of_somebody_elses_is_found_though_an_update_of_ours_took_it() -> 
     taken = (UPDATE, NONE, Outcome.OK, 2.0, [[3, "-1", "103", "203", "303"]])
     finding = judged(ops_of(*TWO, taken), [*WHOLE, row(3, number=-1, state=300, at_us=6)])
     assert finding.anomalies == {"foreign": 1}
-    assert "row 3 (no value of ours) on n1, n2 was written by nobody" in finding.evidence[0].message
+    assert (
+        "row 3 (unrecognized value) on n1, n2 was not written by the workload" in finding.evidence[0].message
+    )
 
 
 def test_an_insert_whose_end_is_unknown_explains_one_row_and_no_copy_of_it() -> None:
     ops = ops_of(*TWO, inserted(0, 12, outcome=Outcome.INFO))
     finding = judged(ops, [*WHOLE, row(3, number=12), row(4, number=12)])
     assert finding.anomalies == {"foreign": 1}
-    assert "row 4 (write_batch_1-row_2) on n1, n2 is there twice" in finding.evidence[0].message
+    assert "row 4 (write_batch_1-row_2) on n1, n2 is duplicated" in finding.evidence[0].message
 
 
 def test_an_unknown_update_explains_no_row_behind_one_that_it_would_have_taken_first() -> None:
@@ -174,7 +179,7 @@ def test_an_unknown_update_explains_no_row_behind_one_that_it_would_have_taken_f
     finding = judged(ops, [row(1), row(2, state=1, at_us=6)])
     assert finding.anomalies == {"altered": 1}
     assert (
-        "row 2 (write_batch_1-row_1) on n1, n2 says UPDATE, and no update took it"
+        "row 2 (write_batch_1-row_1) on n1, n2 is marked as updated, but the workload did not update it"
         in finding.evidence[0].message
     )
 
@@ -295,7 +300,7 @@ def test_a_validation_that_compared_nothing_is_none_and_not_an_unequal_one() -> 
 
 def test_the_fewest_healthy_nodes_are_counted_and_the_others_named() -> None:
     found = counted(validations=[(20.0, replace(EQUAL, ill=("n2",))), (40.0, EQUAL)])["nodes_healthy"]
-    assert found.summary == "never fewer than 1 of 2 nodes healthy"
+    assert found.summary == "at least 1 of 2 nodes were healthy at every validation"
     assert found.evidence[0].message == "at 20 s: n2 not healthy"
 
 

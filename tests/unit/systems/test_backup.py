@@ -55,7 +55,7 @@ def test_a_persons_own_parameters_outrank_ours_and_without_backup_nothing_change
 
 
 def test_a_postgresql_that_pgbackrest_cannot_read_is_refused() -> None:
-    with pytest.raises(UnavailableError, match="cannot read PostgreSQL 18") as caught:
+    with pytest.raises(UnavailableError, match="does not support PostgreSQL 18") as caught:
         backup.with_archive(load_cluster("patroni", ["backup=on", "version=18"]), FOLDER)
     assert "15" in str(caught.value.hint)
     with pytest.raises(UnavailableError, match="raftlog"):
@@ -79,7 +79,7 @@ def test_a_time_is_restored_from_the_last_backup_that_had_ended_by_then() -> Non
     assert [one.label for one in backups._choose(there, RecoveryTarget("name", "p"))] == ["two", "one"]
     with pytest.raises(ConfigError, match="before the end of the first backup"):
         at(40)
-    with pytest.raises(ConfigError, match="has not come yet"):
+    with pytest.raises(ConfigError, match="is in the future"):
         backups._choose(there, RecoveryTarget("time", "2999-01-01T00:00:00+00:00"))
     with pytest.raises(ConfigError, match="no backup yet"):
         backups._choose((), RecoveryTarget("latest"))

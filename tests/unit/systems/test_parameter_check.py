@@ -43,7 +43,7 @@ def test_what_the_program_refuses_is_refused_in_its_words(name: str, value: str,
 def test_a_library_that_is_not_there_is_named() -> None:
     refusal = refused_parameters(spec_with(shared_preload_libraries="no_such_library"))
     assert refusal is not None
-    assert "has no library no_such_library" in refusal
+    assert "does not include no_such_library" in refusal
 
 
 def test_a_postgresql_that_has_the_library_is_offered(
@@ -59,8 +59,8 @@ def test_a_postgresql_that_has_the_library_is_offered(
     spec = spec_with(shared_preload_libraries="auto_explain")
     refusal = refused_parameters(spec, lambda _major, _image: bare)
     assert refusal is not None
-    assert "PostgreSQL 18.1 (Debian) has no library auto_explain" in refusal
-    assert refusal.endswith("what has all of them: version=15 (Debian)")
+    assert "PostgreSQL 18.1 (Debian) does not include auto_explain" in refusal
+    assert refusal.endswith("installations with all required libraries: version=15 (Debian)")
 
 
 def test_patroni_converts_the_segments_that_postgresql_13_lost() -> None:

@@ -31,8 +31,8 @@ def test_rows_come_with_their_commit_and_keepalives_count_only_between_transacti
     ("setting", "params", "reason"),
     [
         ("postgresql.parameters.wal_level=replica", {}, "logical decoding"),
-        ("version=16", {"failover": 1}, "need PostgreSQL 17"),
-        ("version=16", {"subscriber": 1, "offsets": 0}, "its origin"),
+        ("version=16", {"failover": 1}, "require PostgreSQL 17"),
+        ("version=16", {"subscriber": 1, "offsets": 0}, "its replication origin"),
     ],
 )
 def test_a_cluster_that_cannot_serve_the_consumer_is_refused(setting, params, reason):

@@ -88,7 +88,7 @@ def test_an_old_workload_is_planned_and_refused_like_any_other(monkeypatch: pyte
     assert WORKLOADS["old"].resolve({}) == {"length": 5000}
     with pytest.raises(ConfigError, match="must be an integer from 0 to 1000, got 1001"):
         plan_drill(drill_of(old={"length": 1001}), None)
-    with pytest.raises(UnavailableError, match="the workload old needs PostgreSQL servers"):
+    with pytest.raises(UnavailableError, match="the workload old requires PostgreSQL"):
         check_workloads(drill_of(old={}), load_cluster("etcd"))
 
 

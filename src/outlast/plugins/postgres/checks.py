@@ -21,7 +21,7 @@ else:
     accounts, kit = OnDemand.each(__package__, "workloads.bank workloads.drivers.settings")
 
 CHECKS: Final = (
-    CheckDefinition("bank", lambda _: bank.Bank(accounts.TOTAL), title="Is the total unchanged?"),
+    CheckDefinition("bank", lambda _: bank.Bank(accounts.TOTAL), title="Is the total balance unchanged?"),
     CheckDefinition(
         "change_stream", lambda _: change_stream.ChangeStream(), own_ops=True, symptom="change-stream"
     ),
@@ -36,7 +36,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "reconnect_s",
             LimitKind.SECONDS,
-            "how long a driver may fail to write while other clients can",
+            "maximum time that a driver may be unable to write while other clients can",
             10,
             rank=20,
         ),
@@ -50,7 +50,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "altered_rows",
             LimitKind.COUNT,
-            "rows of the soak's table that are not as acknowledged",
+            "maximum number of rows in the soak table that differ from what was committed",
             0,
             rank=18,
         ),

@@ -38,8 +38,8 @@ def check_postgres() -> list[Diagnosis]:
         Diagnosis("postgresql", CheckState.OK, f"{install.version} ({install.source}, {install.bin_dir})")
         for install in installed()
     ]
-    remedy = f"outlast install postgresql 17; or {postgres_package_hint()}"
-    return diagnoses or [Diagnosis("postgresql", CheckState.BAD, "none was found", remedy)]
+    remedy = f"run `outlast install postgresql 17`, or {postgres_package_hint()}"
+    return diagnoses or [Diagnosis("postgresql", CheckState.BAD, "not found", remedy)]
 
 
 async def _replication(cluster: Cluster, view: ClusterView) -> list[Problem]:
@@ -65,20 +65,20 @@ async def _stall(cluster: HasServers, before: NodeView, now: NodeView) -> Proble
                 await connection.execute("SELECT pg_is_in_recovery() AND pg_is_wal_replay_paused()")
             ).fetchone()
     except (psycopg.Error, OSError, TimeoutError) as error:
-        return unseen(str(error).strip() or "it does not answer", "nodes run")
+        return unseen(str(error).strip() or "the cluster is unreachable", "nodes run")
     if row == (True,):
         return (
             CheckState.BAD,
-            "replay is paused",
+            "WAL replay is paused",
             f"outlast psql --superuser --node {before.name} -- -c 'select pg_wal_replay_resume()'",
         )
     logs = f"outlast logs {before.name}"
     if before.state not in _FOLLOWS and now.state not in _FOLLOWS:
         if now.state in _NOT_KNOWN:
-            return CheckState.UNSEEN, "could not look: whether it streams is not known", logs
-        return CheckState.BAD, f"it does not stream but is {now.state}", logs
+            return CheckState.UNSEEN, "cannot determine whether the standby is streaming", logs
+        return CheckState.BAD, f"not streaming (state: {now.state})", logs
     if (now.lag_bytes or 0) >= STALL_BYTES_MIN and now.lsn == before.lsn:
-        return CheckState.BAD, f"it is {now.lag_bytes} bytes behind and does not move", logs
+        return CheckState.BAD, f"replication is stalled with a lag of {now.lag_bytes:,} bytes", logs
     return None
 
 
@@ -87,7 +87,7 @@ async def _data(cluster: Cluster, view: ClusterView) -> list[Problem]:
     if not isinstance(cluster, HasServers):
         return []
     if view.primary is None:
-        return [unseen("no primary to compare the others with", "leader and failover")]
+        return [unseen("there is no primary to compare the standbys with", "leader and failover")]
     standbys = [node.name for node in view.nodes if node.role in STANDBY_ROLES and node.lsn is not None]
     try:
         compared = await contents.compare(
@@ -100,12 +100,12 @@ async def _data(cluster: Cluster, view: ClusterView) -> list[Problem]:
         return [
             (
                 CheckState.UNSEEN,
-                f"the tables could not be compared: {str(error).strip()}",
-                "try again while nobody writes",
+                f"cannot compare the tables: {str(error).strip()}",
+                "try again when there is no write activity",
             )
         ]
     return [
-        (CheckState.BAD, f"{difference.node} holds other rows than {view.primary}: {difference.database}.{table}",
+        (CheckState.BAD, f"table {difference.database}.{table} differs between {difference.node} and {view.primary}",
          f"outlast reseed {difference.node}")
         for difference in compared
         for table in difference.tables

@@ -42,13 +42,13 @@ RATE_PER_S: Final = 20
 
 _NEVER_TESTED: Final = (
     UntestedItem(
-        "Full, slow or damaged disks, and data that was not synced at a power loss",
-        "these need root and a disk for each node: outlast suite storage",
+        "Full, slow or corrupted disks, and loss of unsynced data in a power failure",
+        "these tests require root and a dedicated disk per node; run `outlast suite storage`",
     ),
-    UntestedItem("Backups and the WAL archive", "they have drills of their own: outlast suite backup"),
+    UntestedItem("Backups and the WAL archive", "these have separate drills; run `outlast suite backup`"),
     UntestedItem(
         "Your application's driver and timeouts",
-        "the clients are Outlast's, which give up on a dead server within seconds: outlast suite drivers",
+        "the assessment uses Outlast's own clients, which time out within seconds; run `outlast suite drivers`",
     ),
 )
 
@@ -118,7 +118,7 @@ class FailureCatalog:
             yield self.weakness(
                 self.survived(
                     "reader-blocks-commits",
-                    "A query blocks replay on the standby that commits wait for",
+                    "A query blocks WAL replay on the synchronous standby",
                     step("recovery_conflict", "sync-standby", min(delay_s, self.failover_s) + 3),
                 )
             )
@@ -129,23 +129,26 @@ class FailureCatalog:
         """Yield what a DBA would expect among the failures, and why it is not."""
         if not self.standbys:
             yield UntestedItem(
-                "Network partitions, the loss of a standby, and a switchover", "the cluster has one node"
+                "Network partitions, the loss of a standby, and a switchover", "the cluster has only one node"
             )
         elif not self.can_fail_over():
-            yield UntestedItem("Network partitions and a switchover", "no standby may be promoted")
+            yield UntestedItem("Network partitions and a switchover", "no standby is eligible for promotion")
         if len(self.standbys) > 1:
             yield UntestedItem(
-                "Two nodes that lose power together",
-                "most clusters need an operator then; see primary-and-candidate-lost in outlast suite pitfalls",
+                "Simultaneous power failure of two nodes",
+                "most clusters need manual intervention in this case; see primary-and-candidate-lost in `outlast "
+                "suite pitfalls`",
             )
         if self.mode.waits:
             yield UntestedItem(
                 "Commits that are cancelled while they wait for a standby",
-                "PostgreSQL reports them as done under any settings: outlast drill sync-wait-cancelled",
+                "PostgreSQL reports them as successful regardless of settings; run `outlast drill "
+                "sync-wait-cancelled`",
             )
         if self.route in PROXIES:
             yield UntestedItem(
-                "The loss of HAProxy or PgBouncer", "the lab has no virtual address or DNS in front of them"
+                "The loss of HAProxy or PgBouncer",
+                "the lab has no virtual IP address or DNS failover in front of them",
             )
         yield from _NEVER_TESTED
 
@@ -175,7 +178,7 @@ class FailureCatalog:
         yield self._blip()
         yield self.replaced(
             "frozen-primary",
-            "The primary's host freezes, and wakes up after the failover",
+            "The primary's host freezes and resumes after the failover",
             step("host_frozen", "primary", "after_failover"),
             pinned=True,
         )
@@ -255,7 +258,7 @@ class FailureCatalog:
         return self.weakness(
             self.replaced(
                 "reader-blocks-promotion",
-                "The primary loses power while a query blocks replay on its successor",
+                "The primary loses power while a query blocks WAL replay on the failover candidate",
                 step("recovery_conflict", candidate, held_s + 3),
                 step("host_power_off", "primary", held_s, START_S + 3),
             )
@@ -275,7 +278,7 @@ class FailureCatalog:
         """Return why commits block while one node is away, or ""."""
         if not self.mode.blocks_without(1):
             return ""
-        return "commits wait for a synchronous standby, and too few are left until the lost node is back"
+        return "commits block because too few synchronous standbys remain until the failed node returns"
 
     # Kinds of failure
 

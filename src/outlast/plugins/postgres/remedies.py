@@ -15,6 +15,7 @@ from outlast.config.serialise import to_document
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.history.assessment import FindingKind
+from outlast.history.wording import plural
 from outlast.plugins.postgres.failures import PROXIES
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
@@ -81,11 +82,11 @@ class RemedyCatalog:
         """Return what helps where no setting does, or ""."""
         kind = self.symptom.kind
         if len(self.spec.nodes) == 1:
-            return "Add a standby: a cluster of one node has nothing to fail over to."
+            return "Add a standby. A single-node cluster cannot fail over."
         if self.intended_wait():
             return (
-                "Give replication a redundant network path, and alert on commits that wait for a standby. Without "
-                "strict mode the primary would go on alone, but a failover could then lose those commits."
+                "Add a redundant network path for replication, and alert on commits that wait for a standby. "
+                "Without strict mode, the primary would keep accepting writes, but a failover could lose them."
             )
         if self.is_caused_by("sync-wait-cancelled"):
             return (
@@ -93,17 +94,17 @@ class RemedyCatalog:
             )
         if kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS) or self.is_caused_by(*UNFENCED):
             return (
-                "Fence the old primary before a standby is promoted: power its host off, or move the address "
-                "that all clients use."
+                "Fence the old primary before promoting a standby: power off its host, or move the IP address that "
+                "clients use."
             )
         if kind is FindingKind.NO_REJOIN:
             return "Rebuild the node from a base backup of the primary."
         if self.is_caused_by("clients-without-timeouts"):
-            return "Give clients tcp_user_timeout, TCP keepalives and a timeout for queries."
+            return "Configure clients with tcp_user_timeout, TCP keepalives and a query timeout."
         if kind is FindingKind.SLOW_RECOVERY and self.mode.blocks_without(1):
-            return "Add a standby, so that commits can be confirmed while one node is away."
+            return "Add a standby, so that commits can be confirmed while one node is down."
         if kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
-            return "Put the members that decide on a failover in three zones, so that any two can decide."
+            return "Spread the voting members across three zones, so that any two zones form a quorum."
         return ""
 
     def intended_wait(self) -> str:
@@ -114,8 +115,8 @@ class RemedyCatalog:
         if not is_blocked or not self.is_caused_by("synchronous-standby-wait"):
             return ""
         return (
-            "The primary kept its role but could reach no standby, and strict synchronous replication stops "
-            "writes rather than commit them on one node."
+            "The primary kept its role but could not reach a standby. Strict synchronous replication blocks writes "
+            "instead of committing them on a single node."
         )
 
     def _cuts_off_standbys(self, entry: TimelineEntry) -> bool:
@@ -138,7 +139,7 @@ class RemedyCatalog:
             for fence in self.fences():
                 yield together(*durable, fence)
         if self.mode.is_synchronous and not self.mode.is_strict:
-            yield together(*durable, Remedy({"sync": "strict"}, "Writes stop when no standby is left."))
+            yield together(*durable, Remedy({"sync": "strict"}, "Writes block when no standby is available."))
         if self.mode.is_synchronous and self.mode.count < self.mode.standbys:
             yield together(*durable, self.more_sync_standbys())
 
@@ -157,7 +158,7 @@ class RemedyCatalog:
         if standbys and all(node.priority == 0 for _, node in standbys):
             index, node = standbys[0]
             yield Remedy(
-                {f"nodes.{index}.priority": 1}, f"{node.name} must be able to carry the primary's load."
+                {f"nodes.{index}.priority": 1}, f"{node.name} must be able to handle the primary's load."
             )
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
@@ -166,10 +167,10 @@ class RemedyCatalog:
             yield self.parameter(
                 "max_slot_wal_keep_size",
                 "10GB",
-                "A standby that is away may retain 10 GB of WAL on the primary.",
+                "The primary may retain up to 10 GB of WAL for a disconnected standby.",
             )
         if self.is_caused_by("wal-removed"):
-            yield self.parameter("wal_keep_size", "1GB", "Every node keeps 1 GB more of WAL.")
+            yield self.parameter("wal_keep_size", "1GB", "Every node retains an additional 1 GB of WAL.")
         if not self.can_rewind():
             yield self.log_hints()
 
@@ -205,7 +206,7 @@ class RemedyCatalog:
         if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
             yield Remedy(
                 {"sync": "quorum"},
-                "Any standby may confirm a commit, so a safe failover has to compare the standbys' positions.",
+                "Any standby can confirm a commit, so a safe failover has to compare the standbys' WAL positions.",
             )
         yield from self.shorter_sender_timeout()
 
@@ -213,8 +214,8 @@ class RemedyCatalog:
         """Return the change to synchronous replication."""
         return Remedy(
             {"sync": "on"},
-            "Each commit waits for a round trip to a standby. Writes pause when that standby fails, until it is "
-            "given up.",
+            "Each commit waits for a round trip to a standby. If that standby fails, writes pause until the primary "
+            "stops waiting for it.",
         )
 
     def more_sync_standbys(self) -> Remedy:
@@ -237,21 +238,24 @@ class RemedyCatalog:
             yield self.sync_on()
         if not self.mode.commit_waits:
             yield self.parameter(
-                "synchronous_commit", "on", "Each commit waits until its WAL is on disk, on a standby too."
+                "synchronous_commit",
+                "on",
+                "Each commit waits until its WAL is flushed to disk on the primary and on any synchronous "
+                "standby.",
             )
 
     def durability(self) -> Iterator[Remedy]:
         """Yield the changes that commits need, all together, to survive the loss of the primary."""
         yield from self.synchronous()
         if self.is_caused_by("fsync-off"):
-            cost = "Each commit waits for the disk."
+            cost = "Each commit waits for a disk flush."
             yield self.parameter("fsync", "on", cost) if self.spec.fsync else Remedy({"fsync": True}, cost)
 
     def shorter_sender_timeout(self) -> Iterator[Remedy]:
         """Yield the ``wal_sender_timeout`` with which the primary drops a dead standby within the RTO."""
         if self.mode.waits and self.mode.standbys > self.mode.count and self.symptom.rto_s:
             timeout_s = max(2, min(30, int(self.symptom.rto_s / 2)))
-            cost = f"A standby that is silent for {timeout_s} s is disconnected, and has to reconnect."
+            cost = f"A standby that is unresponsive for {timeout_s} s is disconnected and has to reconnect."
             yield self.parameter("wal_sender_timeout", f"{timeout_s}s", cost)
 
     def unblocked_replay(self) -> Iterator[Remedy]:
@@ -267,7 +271,9 @@ class RemedyCatalog:
 
     def log_hints(self) -> Remedy:
         """Return the change that pg_rewind needs on a cluster without checksums."""
-        return self.parameter("wal_log_hints", "on", "The servers write more WAL, and need a restart.")
+        return self.parameter(
+            "wal_log_hints", "on", "The servers write more WAL, and the change requires a restart."
+        )
 
     def faster_route(self) -> Iterator[Remedy]:
         """Yield the changes, all together, with which the proxies follow a new primary at once."""
@@ -275,11 +281,14 @@ class RemedyCatalog:
             return
         haproxy = HAPROXY_SECTION.of(self.spec)
         if not haproxy.shutdown_sessions:
-            cost = "HAProxy ends a node's sessions whenever its health check fails."
+            cost = "HAProxy closes a node's sessions whenever its health check fails."
             yield Remedy({"haproxy.shutdown_sessions": True}, cost)
         if rise_s(haproxy) > 4 * rise_s(HaproxySpec()):
             checks = {"haproxy.inter": "1s", "haproxy.fastinter": "500ms", "haproxy.downinter": "500ms"}
-            cost = f"HAProxy checks each node every second, and drops one after {haproxy.fall} failed checks."
+            cost = (
+                "HAProxy checks each node every second, and marks it as down after "
+                f"{plural(haproxy.fall, 'failed check')}."
+            )
             yield Remedy(checks, cost)
         if self.is_caused_by("pooler-login-retry"):
             cost = "PgBouncer tries to log in every second while there is no primary."

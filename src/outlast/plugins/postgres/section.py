@@ -22,13 +22,15 @@ class PostgresqlSpec:
     parameters: Mapping[ParameterName, Parameter] = Field(
         default_factory=dict, description="postgresql.conf parameters, by name"
     )
-    pg_hba: tuple[Line, ...] = Field(default=(), description="pg_hba.conf lines, before our own")
+    pg_hba: tuple[Line, ...] = Field(
+        default=(), description="pg_hba.conf rules, placed before the rules that Outlast generates"
+    )
 
 
 POSTGRESQL: Final = ClusterSection(
     "postgresql",
     PostgresqlSpec,
-    "settings of every server",
+    "PostgreSQL settings for all nodes",
     needs_servers=True,
     refusal="outlast.plugins.postgres.servers.hba:refused_rules",
 )
@@ -37,7 +39,7 @@ POSTGRESQL: Final = ClusterSection(
 DATASET: Final[ClusterSection[Dataset | None]] = ClusterSection(
     "dataset",
     lambda: None,
-    "schema made at bring-up: healthcare, shop or ha-test",
+    "sample dataset to load when the lab starts: healthcare, shop or ha-test",
     annotation=Dataset | None,
     before="sample_rows",
 )

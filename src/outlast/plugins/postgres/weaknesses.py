@@ -1,4 +1,4 @@
-"""What drills are expected to find on PostgreSQL servers under any manager. See docs/track-record.md."""
+"""What drills are expected to find on PostgreSQL servers under any manager. See docs/concepts/track-record.md."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ SERVER_WEAKNESSES: Final = (
         "long-fork",
         Expected(
             ("long_fork", "rw_register"),
-            "a primary and its standbys may show two writes in opposite orders: a standby shows them in the order of "
-            "their commit records, the primary in the order in which they leave the list of running transactions",
+            "a primary and its standbys can make two writes visible in opposite orders: standbys follow the order "
+            "of the commit records in WAL, while the primary follows the order in which the transactions leave its "
+            "list of running transactions",
             anomalies=LONG_FORK,
         ),
     ),
@@ -23,7 +24,8 @@ SERVER_WEAKNESSES: Final = (
         "sync-wait-cancelled",
         Expected(
             (),
-            "a commit whose wait for its standby was cancelled is reported as done, with a warning, and may be lost",
+            "if the wait for a synchronous standby is cancelled, the commit succeeds with a warning and can be lost "
+            "in a failover",
             must=True,
             told="local",
         ),
@@ -33,7 +35,7 @@ SERVER_WEAKNESSES: Final = (
         "archive-gap",
         Expected(
             ("restorable",),
-            "an archive that lacks one segment cannot be restored past it, and nothing but a restore tells",
+            "recovery cannot continue past a missing WAL segment, and only a test restore reveals the gap",
             must=True,
         ),
     ),
@@ -41,7 +43,7 @@ SERVER_WEAKNESSES: Final = (
         "primary-partition",
         Expected(
             ("lost_writes", "split_brain"),
-            "without synchronous replication a primary that is cut off acknowledges writes that are lost",
+            "without synchronous replication, an isolated primary commits writes that are lost in the failover",
         ),
         lambda spec: spec.sync == "off",
     ),

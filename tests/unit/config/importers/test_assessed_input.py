@@ -42,7 +42,7 @@ async def test_what_an_import_assumes_is_a_warning() -> None:
 
 async def test_an_unknown_manager_is_refused_until_it_is_named() -> None:
     Path("pgbouncer.ini").write_text("[databases]\napp = host=db1\n[pgbouncer]\npool_mode = session\n")
-    with pytest.raises(ConfigError, match="manager is unknown") as refusal:
+    with pytest.raises(ConfigError, match="cannot determine the cluster manager") as refusal:
         await read_subject(["pgbouncer.ini"])
     assert "--system" in str(refusal.value.hint)
     assert (await read_subject(["pgbouncer.ini"], system="streaming")).spec.system == "streaming"
@@ -52,10 +52,10 @@ async def test_an_unknown_manager_is_refused_until_it_is_named() -> None:
     ("arguments", "message"),
     [
         (["own.yaml"], "own.yaml:2: synk"),
-        (["patroni", "own.yaml"], "the preset patroni describes a whole cluster"),
+        (["patroni", "own.yaml"], "the preset patroni cannot be combined with other sources"),
         (["patronni"], "no preset or file named"),
         (["drill.yaml"], "is a drill"),
-        (["empty"], "has no configuration file"),
+        (["empty"], "contains no configuration file"),
     ],
 )
 async def test_a_mistake_is_named(arguments: list[str], message: str) -> None:

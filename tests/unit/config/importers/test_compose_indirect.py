@@ -136,7 +136,7 @@ def test_a_command_that_clones_a_server_outranks_the_names(tmp_path: Path) -> No
 def test_a_missing_dockerfile_may_hide_a_manager(tmp_path: Path) -> None:
     server = "{build: ., volumes: ['data:/var/lib/postgresql/data']}"
     found = project(tmp_path, f"  pg-primary: {server}\n  pg-standby: {server}\n")
-    assert "the manager is unknown" in warnings(found)
+    assert "the cluster manager is unknown" in warnings(found)
 
 
 def test_a_lone_server_gets_standbys_with_a_warning(tmp_path: Path) -> None:

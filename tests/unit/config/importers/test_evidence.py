@@ -113,12 +113,12 @@ def test_a_disagreement_on_another_key_is_a_warning(run) -> None:
 
 def test_two_managers_need_system(run) -> None:
     read = plus(cluster(**{"patroni.ttl": 40}), lambda draft, at: draft.claim("repmgr", 8, at(7)))
-    with pytest.raises(ConfigError, match="different managers") as caught:
+    with pytest.raises(ConfigError, match="different cluster managers") as caught:
         run(read)
     assert "--system repmgr" in caught.value.hint
     found = run(read, system="repmgr")
     assert found.spec.system == "repmgr"
-    assert "the settings of patroni are left out" in warnings(found)
+    assert "the patroni settings are skipped" in warnings(found)
     assert run(read, settings=("system=repmgr",)).spec == found.spec
 
 
@@ -126,27 +126,27 @@ def test_an_unsupported_manager_needs_system(run) -> None:
     read = plus(cluster(), lambda draft, at: draft.unsupported_manager("Stolon", at(7)))
     with pytest.raises(ConfigError, match="managed by Stolon"):
         run(read)
-    assert "the failover of Stolon is not tested" in warnings(run(read, system="patroni"))
+    assert "failover with Stolon is not tested" in warnings(run(read, system="patroni"))
 
 
 def test_a_file_that_names_no_manager_gets_a_warning(run) -> None:
     found = run(lambda draft, at: draft.service("haproxy", "lb", at(1)))
     assert found.fact("manager").evidence.basis is Basis.UNKNOWN
-    assert "the manager is unknown" in warnings(found)
+    assert "the cluster manager is unknown" in warnings(found)
     assert "the synchronous mode is unknown" in warnings(found)
 
 
 def test_an_import_that_understood_nothing_fails(run) -> None:
-    with pytest.raises(ConfigError, match="no server or setting"):
+    with pytest.raises(ConfigError, match="no servers or settings"):
         run(cluster(nodes=0))
 
 
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"system": "etcd"}, "not a manager of PostgreSQL"),
-        ({"cluster": "other"}, "no cluster of that name"),
-        ({"nodes": 2, "settings": ("nodes=3",)}, "contradicts --nodes 2"),
+        ({"system": "etcd"}, "not a PostgreSQL cluster manager"),
+        ({"cluster": "other"}, "do not describe a cluster with that name"),
+        ({"nodes": 2, "settings": ("nodes=3",)}, "conflicts with --nodes 2"),
         ({"settings": ("sync=sometimes",)}, "--set sync=sometimes"),
         ({"settings": ("duration=3s",)}, "unknown cluster setting"),
     ],
@@ -173,9 +173,13 @@ def test_cluster_chooses_among_the_files_of_two_clusters(tmp_path: Path) -> None
     [
         ({"sync": "on"}, {"nodes": 1}, "only 0 can be synchronous"),
         ({"sync": "on", "sync_standbys": 2}, {"nodes": 2}, "only 1 can be synchronous"),
-        ({"sync": "on", "sync_standbys": 2}, {"settings": ("sync=off",)}, "the lab is asynchronous"),
-        ({"sync": "strict"}, {"settings": ("sync=on",)}, "not strict"),
-        ({"sync": "on", "sync_standbys": 2}, {"settings": ("sync_standbys=1",)}, "ask for 2 synchronous"),
+        (
+            {"sync": "on", "sync_standbys": 2},
+            {"settings": ("sync=off",)},
+            "the lab uses asynchronous replication",
+        ),
+        ({"sync": "strict"}, {"settings": ("sync=on",)}, "strict synchronous mode, but the lab does not"),
+        ({"sync": "on", "sync_standbys": 2}, {"settings": ("sync_standbys=1",)}, "specify 2 synchronous"),
     ],
 )
 def test_a_weaker_synchronous_mode_is_never_silent(run, stated, options, warning: str) -> None:
@@ -235,7 +239,7 @@ def test_a_replaced_manager_leaves_its_synchronous_default_but_not_its_tags(run)
     read = plus(cluster("pg_auto_failover"), lambda draft, _: draft.nodes[1].tags.update(own=True))
     found = run(read, system="repmgr")
     assert (found.spec.sync, found.spec.nodes[1].tags) == ("on", {})
-    assert "repmgr lacks the tags of db2: own" in warnings(found)
+    assert "repmgr does not support these tags of db2: own" in warnings(found)
 
 
 @pytest.mark.parametrize(
@@ -250,5 +254,5 @@ def test_a_node_that_a_proxy_may_list_is_not_counted_twice_silently(
     haproxy.write_text(f"listen pg\n  mode tcp\n  option httpchk GET /primary\n{servers}")
     found = import_files([str(patroni), str(haproxy)], ThisMachine())
     assert len(found.spec.nodes) == nodes
-    assert ("each counts as a node" in warnings(found)) is is_doubtful
+    assert ("each counts as a separate node" in warnings(found)) is is_doubtful
     assert found.fact("nodes").evidence.basis is (Basis.ASSUMED if is_doubtful else Basis.READ)

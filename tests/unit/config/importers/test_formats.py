@@ -68,7 +68,7 @@ def test_libraries_choose_a_version_that_has_them_and_the_others_are_left_out(tm
     assert (found.spec.version, found.spec.production_version) == (15, None)
     assert found.spec.postgresql.parameters["shared_preload_libraries"] == "pg_stat_statements"
     words = [words for _, words in said(found, "shared_preload_libraries")]
-    assert any("timescaledb is not in the PostgreSQL that will run" in one for one in words)
+    assert any("the selected PostgreSQL does not include timescaledb" in one for one in words)
 
 
 @pytest.mark.parametrize(
@@ -356,7 +356,7 @@ def test_autobase_s_inventory_and_variables_are_one_cluster() -> None:
     assert {service.kind for service in spec.services} == {"haproxy", "pgbouncer"}
     assert (spec.patroni["loop_wait"], spec.patroni["retry_timeout"]) == (6, 12)
     assert said(found, "loop_wait")[0][0] is CHANGED
-    assert said(found, "shared_buffers")[0] == (LEFT_OUT, "Ansible computes it for each machine")
+    assert said(found, "shared_buffers")[0] == (LEFT_OUT, "Ansible computes this value for each machine")
 
 
 def test_a_yaml_inventory_is_read_as_one_of_ini(tmp_path: Path) -> None:

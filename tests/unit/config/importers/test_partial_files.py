@@ -53,7 +53,7 @@ def test_replication_variables_make_servers_of_any_image(tmp_path: Path) -> None
 
 def test_servers_that_use_a_store_have_an_unknown_manager(tmp_path: Path) -> None:
     services = OWN_IMAGE.replace("=one]", "=one, STORE=kv:2379]") + "  kv: {image: bitnami/etcd}\n"
-    assert "the manager is unknown" in warnings(project(tmp_path, services))
+    assert "the cluster manager is unknown" in warnings(project(tmp_path, services))
 
 
 def test_a_missing_patroni_yml_still_shows_the_manager(tmp_path: Path) -> None:
@@ -111,7 +111,7 @@ def test_haproxy_s_files_add_up(tmp_path: Path) -> None:
 
 
 def test_an_unknown_agent_behind_haproxy_leaves_the_manager_to_other_files(tmp_path: Path) -> None:
-    assert "the manager is unknown" in warnings(read(tmp_path, {"haproxy.cfg": BACKEND}))
+    assert "the cluster manager is unknown" in warnings(read(tmp_path, {"haproxy.cfg": BACKEND}))
     found = read(
         tmp_path, {"haproxy.cfg": BACKEND, "postgresql.conf": "shared_preload_libraries = 'repmgr'\n"}
     )

@@ -47,7 +47,7 @@ def test_only_postgresql_backends_give_nodes(tmp_path: Path, other: str) -> None
 def test_a_backend_of_unknown_kind_is_left_out_with_a_warning(tmp_path: Path) -> None:
     other = backend("queue", "mode tcp", "q:7777")
     file = write(tmp_path, "h.cfg", other, patroni("db", "/primary", "a:5432", "b:5432"))
-    assert names(file) == ["a", "b"] and "do not become nodes" in warnings(file)
+    assert names(file) == ["a", "b"] and "are not imported as nodes" in warnings(file)
 
 
 def test_a_check_that_asks_no_manager_warns_and_a_backup_is_a_standby(tmp_path: Path) -> None:
@@ -56,7 +56,7 @@ def test_a_check_that_asks_no_manager_warns_and_a_backup_is_a_standby(tmp_path: 
     )
     spec = imported(file).spec
     assert (spec.system, spec.primary().name) == ("streaming", "b")
-    assert "may not tell a primary from a standby" in warnings(file)
+    assert "may not distinguish a primary from a standby" in warnings(file)
 
 
 def test_a_backend_inherits_from_its_own_defaults_and_its_lines_win(tmp_path: Path) -> None:

@@ -267,7 +267,7 @@ async def test_pg_auto_failover_gets_its_votes_before_the_number() -> None:
     assert change.steps[2:] == (
         "pg_autoctl set node replication-quorum --name pg-node-3 true",
         "pg_autoctl set formation number-sync-standbys 1",
-        "When you assess the changed cluster, leave out --set sync=off.",
+        "When you assess the changed cluster, omit --set sync=off.",
     )
 
 

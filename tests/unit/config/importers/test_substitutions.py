@@ -45,7 +45,7 @@ def test_an_unfilled_version_gets_a_warning_until_an_option_states_it(
     tmp_path: Path, text: str, placeholder: str
 ) -> None:
     text = text.replace("HERE", placeholder)
-    assert "the version is an unfilled template" in warnings(read(tmp_path, text))
+    assert "the version is an unrendered template" in warnings(read(tmp_path, text))
     settled = read(tmp_path, text, options=ImportOptions(settings=("version=16",)))
     assert (settled.spec.version, "the version is" in warnings(settled)) == (16, False)
 
@@ -58,7 +58,7 @@ def test_an_unfilled_version_gets_a_warning_until_an_option_states_it(
         ("watchdog:\n  mode: requried\n", "disables the watchdog"),
         (
             "postgresql:\n  bin_dir: /usr/lib/postgresql/${MAJOR}/bin\n",
-            "the version is an unfilled template",
+            "the version is an unrendered template",
         ),
     ],
 )
@@ -85,8 +85,8 @@ def test_patroni_known_only_from_haproxy_gets_patronis_defaults(tmp_path: Path) 
 
 def test_a_version_that_is_too_old_becomes_the_oldest_installed(tmp_path: Path) -> None:
     found = read(tmp_path, "services:\n  db: {image: 'postgres:11'}\n")
-    assert found.fact("version").value == "15, in place of 11"
-    assert "does not run your PostgreSQL 11" in warnings(found)
+    assert found.fact("version").value == "15, instead of 11"
+    assert "does not run your PostgreSQL version (11)" in warnings(found)
     hinted = read(tmp_path, PATRONI_YML + "postgresql: {data_dir: /var/lib/postgresql/11/main}\n")
     assert hinted.spec.version == 15
 
@@ -128,7 +128,7 @@ def test_members_of_etcd_count_although_their_variables_are_not_set(tmp_path: Pa
 
 def test_values_with_a_section_for_a_manager_are_not_taken_for_bitnamis(tmp_path: Path) -> None:
     values = REPLICATED + "patroni: {enabled: true, ttl: 40}\n"
-    with pytest.raises(ConfigError, match="different managers"):
+    with pytest.raises(ConfigError, match="different cluster managers"):
         read(tmp_path, values)
     assert "were not read" in warnings(read(tmp_path, values, options=ImportOptions(system="patroni")))
     assert read(tmp_path, values.replace("true, ttl", "false, ttl")).spec.system == "streaming"

@@ -57,7 +57,9 @@ def is_described(argument: str) -> bool:
     keys = document.data.keys()
     if keys & {"timeline", "workload"}:
         raise ConfigError(
-            "is a drill, not a cluster", file=argument, hint=f"outlast drill {argument} runs it"
+            "this is a drill file, not a cluster configuration",
+            file=argument,
+            hint=f"run it with `outlast drill {argument}`",
         )
     try:
         load_cluster(argument)
@@ -88,19 +90,17 @@ def expanded(arguments: Sequence[str]) -> tuple[list[str], list[str]]:
         try:
             inside = sorted(path for path in Path(argument).iterdir() if not path.name.startswith("."))
         except OSError as error:
-            raise ConfigError(f"cannot be read: {error.strerror}", file=argument) from error
+            raise ConfigError(f"cannot read the directory: {error.strerror}", file=argument) from error
         projects = [path for path in inside if _COMPOSE_FILE.fullmatch(path.name)]
         found = projects[:1] or [path for path in inside if os.path.isfile(path) and _is_configuration(path)]
         if not found:
             raise ConfigError(
-                "has no configuration file that Outlast recognises",
+                "the directory contains no configuration file that Outlast recognises",
                 file=argument,
-                hint="name the files, such as patroni.yml; subdirectories are not searched",
+                hint="specify the files, such as patroni.yml; subdirectories are not searched",
             )
         files += map(str, found)
-        warnings.append(
-            f"{argument}: only these files were taken from it: {', '.join(path.name for path in found)}"
-        )
+        warnings.append(f"{argument}: only these files were read: {', '.join(path.name for path in found)}")
     return files, warnings
 
 

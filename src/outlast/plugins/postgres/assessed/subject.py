@@ -66,19 +66,22 @@ async def read_subject(
     """
     if not sources:
         raise ConfigError(
-            "no cluster was named", hint="name its configuration files, a preset or an attached cluster"
+            "no cluster was specified", hint="specify configuration files, a preset or an attached cluster"
         )
     options = ImportOptions(system, nodes, cluster, tuple(settings))
     attached = {source: found for source in sources if (found := attached_by(source))}
     if len(attached) > 1:
-        raise ConfigError(f"{' and '.join(attached)} are both attached clusters", hint="assess one at a time")
+        raise ConfigError(
+            f"{' and '.join(attached)} are both attached clusters", hint="assess one cluster at a time"
+        )
     others = [source for source in sources if source not in attached]
     if len(sources) == 1 and others and format_ is None and is_described(sources[0]):
         return _described(sources[0], options)
     for source in others:
         if source in PRESETS:
             raise ConfigError(
-                f"the preset {source} describes a whole cluster", hint="name it alone, with --set"
+                f"the preset {source} cannot be combined with other sources",
+                hint="specify only the preset, and change its settings with --set",
             )
     files, warnings = expanded(others)
     live: list[tuple[Importer, Source]] = []
@@ -87,7 +90,7 @@ async def read_subject(
 
         live = await live_readers(found, source)
         if source in PRESETS:
-            warnings.append(f"{source} is the attached cluster here, not the preset of that name")
+            warnings.append(f"using the attached cluster {source}, not the preset with the same name")
     subject = _imported(files, live, format_, options)
     return replace(subject, warnings=(*warnings, *subject.warnings), sources=tuple(sources))
 
@@ -100,7 +103,9 @@ def _described(source: str, options: ImportOptions) -> AssessedCluster:
     with snapshot.active():
         spec = load_cluster(source, overrides)
     if options.cluster not in (None, spec.name):
-        raise ConfigError(f"describes the cluster {spec.name}", file=source, hint="leave out --cluster")
+        raise ConfigError(
+            f"this source describes a different cluster, {spec.name}", file=source, hint="omit --cluster"
+        )
     files = UserFiles(
         spec=spec,
         snapshot=snapshot,
@@ -127,9 +132,9 @@ def _imported(
         editors = _editors(snapshot, dict.fromkeys(files, format_) if format_ else {})
     if (manager := imported.fact(Fact.MANAGER)).evidence.basis is Basis.UNKNOWN:
         raise ConfigError(
-            f"the cluster's manager is unknown: {manager.evidence.reason}",
+            f"cannot determine the cluster manager: {manager.evidence.reason}",
             file=names[0],
-            hint="add the manager's own configuration, such as patroni.yml, or name it with --system",
+            hint="add the cluster manager's configuration, such as patroni.yml, or specify the manager with --system",
         )
     imported = checked(imported, names)
     unsure = [fact for fact in imported.facts if fact.evidence.basis is not Basis.READ]

@@ -35,14 +35,20 @@ async def archive(cluster: Cluster, view: ClusterView) -> list[Problem]:
         return []
     archived, failed, failing = row
     if failing:
-        said = f"{view.primary} cannot archive {failed}: its WAL piles up, and no backup can be made"
+        said = f"{view.primary} cannot archive {failed}, so WAL is accumulating and backups will fail"
         return [(CheckState.BAD, said, f"outlast logs {view.primary}")]
     if not cluster.spec.backup:
         return []
     repository = Repository(cluster.lab)
     if archived and _SEGMENT.fullmatch(archived) and not repository.files_of(archived):
-        said = f"{view.primary} believes that {archived} is archived, and the repository has it not"
-        return [(CheckState.BAD, said, "outlast backup: what came before the gap cannot be restored past it")]
+        said = f"{view.primary} reports that {archived} was archived, but it is missing from the repository"
+        return [
+            (
+                CheckState.BAD,
+                said,
+                "run `outlast backup`, because older backups cannot be restored past the gap",
+            )
+        ]
     try:
         there = await repository.backups()
     except OutlastError as error:

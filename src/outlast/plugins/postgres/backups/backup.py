@@ -98,14 +98,14 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
     if not spec.backup:
         return spec
     if not spec.traits.has_servers:
-        raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
+        raise UnavailableError(f"backup=on requires PostgreSQL, which {spec.system} does not use")
     image = spec.image
     origin = postgres_origin(spec)
     version = spec.version or (None if isinstance(origin, Path) else _newest(image, tls=spec.tls))
     if (install := find(version, origin)).major not in _majors(image):
         raise UnavailableError(
-            f"pgBackRest {'.'.join(map(str, _version(image)))} cannot read PostgreSQL {install.major}",
-            hint=f"leave version out, or choose one of {', '.join(map(str, _majors(image)))}",
+            f"pgBackRest {'.'.join(map(str, _version(image)))} does not support PostgreSQL {install.major}",
+            hint=f"remove the version setting, or choose one of: {', '.join(map(str, _majors(image)))}",
         )
     if reason := refused_backup(spec):
         raise ConfigError(reason)
@@ -149,7 +149,7 @@ class Repository:
 
     async def prepare(self, server: PostgresServer) -> None:
         """Make the stanza, from a primary that runs; safe to call again. Raises ClusterError."""
-        await self._on(server, "the archive could not be made", "stanza-create", *_socket(server))
+        await self._on(server, "cannot create the backup repository", "stanza-create", *_socket(server))
 
     async def back_up(self, server: PostgresServer, kind: Kind) -> Backup:
         """Back a primary up and return the backup, which is whole: its WAL is in the archive. Raises ClusterError."""
@@ -204,7 +204,7 @@ class Repository:
         done = await self._lab.run(
             Program(PROGRAM, argv, "pgbackrest.log", uid=POSTGRES_UID), timeout_s=_ASK_TIMEOUT_S
         )
-        _check(done, "the repository cannot be read")
+        _check(done, "cannot read the backup repository")
         stanzas: list[dict[str, Any]] = json.loads(done.stdout)
         return stanzas
 
@@ -218,7 +218,7 @@ class Repository:
                 Program(PROGRAM, argv, "log/pgbackrest.log", env=env, uid=POSTGRES_UID), timeout_s=timeout_s
             )
         except TimeoutError as error:
-            raise ClusterError(f"{failed}: it did not end in {timeout_s:g} s") from error
+            raise ClusterError(f"{failed}: timed out after {timeout_s:g} s") from error
         _check(done, failed)
 
 
@@ -236,7 +236,7 @@ async def prepare_archive(cluster: Cluster) -> None:
         return ""
 
     write_config(cluster.spec, cluster.lab.folder)
-    await wait_for(unmet, PREPARE_TIMEOUT_S, "the archive to be made")
+    await wait_for(unmet, PREPARE_TIMEOUT_S, "the backup repository to be created")
 
 
 async def primary_server(cluster: Cluster) -> PostgresServer:
@@ -244,7 +244,9 @@ async def primary_server(cluster: Cluster) -> PostgresServer:
     assert isinstance(cluster, HasPrimary)
     name = await cluster.primary()
     if name is None:
-        raise ClusterError("no node accepts writes, so nothing can be backed up", hint="outlast status")
+        raise ClusterError(
+            "cannot take a backup: no node accepts writes", hint="run `outlast status` to check the cluster"
+        )
     return PostgresServer(cluster.lab.hosts[name], postgres_of(cluster.spec))
 
 
@@ -263,7 +265,7 @@ def _socket(server: PostgresServer) -> list[str]:
     try:
         place = (server.data / "postmaster.pid").read_text().splitlines()[4]
     except (OSError, IndexError) as error:
-        raise ClusterError(f"PostgreSQL does not run on {server.host.name}") from error
+        raise ClusterError(f"PostgreSQL is not running on {server.host.name}") from error
     return [f"--pg1-socket-path={place.split(',')[0]}"]
 
 
@@ -308,8 +310,8 @@ def _newest(image: str | None, *, tls: bool) -> int:
     ]
     if not there:
         raise UnavailableError(
-            f"pgBackRest {'.'.join(map(str, _version(image)))} can read PostgreSQL "
-            f"{', '.join(map(str, _majors(image)))}, and none of these is installed",
+            f"pgBackRest {'.'.join(map(str, _version(image)))} supports PostgreSQL "
+            f"{', '.join(map(str, _majors(image)))}, but none of these versions is installed",
             hint=postgres_package_hint(),
         )
     return max(there)

@@ -55,11 +55,11 @@ def refused_backup(spec: ClusterSpec) -> str | None:
     if stated.get("archive-check") != "n":
         if mode == "always" and stated.get("archive-mode-check") != "n":
             return (
-                "pgBackRest makes no backup with postgresql.parameters.archive_mode=always; "
-                "to allow it, set pgbackrest.archive-mode-check=off"
+                "pgBackRest cannot take backups with postgresql.parameters.archive_mode=always; to allow it, set "
+                "pgbackrest.archive-mode-check=off"
             )
         if mode in ("off", "false", "no", "0"):
-            return "pgBackRest makes no backup with postgresql.parameters.archive_mode=off; remove it"
+            return "pgBackRest cannot take backups with postgresql.parameters.archive_mode=off; remove that setting"
     if not stated or spec.image or missing("pgbackrest"):
         return None
     return _complaint(global_section(spec, Path("/repository")))
@@ -90,5 +90,5 @@ def _complaint(section: str) -> str | None:
             except (OSError, subprocess.TimeoutExpired):
                 return None
             if found := _COMPLAINT.search(done.stderr + done.stdout):
-                return f"pgBackRest refuses the options in pgbackrest: {found[1] or found[2]}"
+                return f"pgBackRest rejected the options in the pgbackrest section: {found[1] or found[2]}"
     return None

@@ -76,7 +76,7 @@ async def back_up(cluster: Cluster, kind: Kind, progress: Progress) -> Backup:
     _check(cluster)
     with one_operator(cluster):
         server = await primary_server(cluster)
-        progress(f"a {kind} backup of {server.host.name}")
+        progress(f"taking a backup of {server.host.name} (type: {kind})")
         return await Repository(cluster.lab).back_up(server, kind)
 
 
@@ -137,7 +137,7 @@ async def archive_all(cluster: Cluster, progress: Progress) -> int | None:
     assert isinstance(cluster, HasServers) and isinstance(cluster, HasPrimary)
     primary = await cluster.primary()
     if primary is None:
-        progress("no node accepts writes: what is in the archive is all there is")
+        progress("no node accepts writes, so only WAL that is already archived can be restored")
         return None
     try:
         async with await cluster.connect(primary, timeout_s=ARCHIVED_TIMEOUT_S) as connection:
@@ -153,11 +153,15 @@ async def archive_all(cluster: Cluster, progress: Progress) -> int | None:
                     return ""
                 said = await (await connection.execute(_ARCHIVER)).fetchone()
                 assert said is not None
-                return f"the last archived is {said[0]}" + (f", {said[1]} failed" if said[1] else "")
+                return f"the last archived segment is {said[0]}" + (
+                    f", and archiving {said[1]} failed" if said[1] else ""
+                )
 
             await wait_for(unmet, ARCHIVED_TIMEOUT_S, f"{primary} to archive {segment}")
     except (psycopg.Error, OSError, TimeoutError) as error:
-        raise ClusterError(f"{primary} was lost while it archived: {str(error).strip()}") from error
+        raise ClusterError(
+            f"lost the connection to {primary} while waiting for archiving: {str(error).strip()}"
+        ) from error
     return parse_lsn(lsn)
 
 
@@ -187,13 +191,13 @@ async def _restore(
         # Not a hot standby: then it may have smaller limits than the server that wrote the WAL.
         await server.configure({**parameters, "hot_standby": "off"}, hba_lines(cluster.spec))
         published = await lab.publish(host.name, host.address, POSTGRES_PORT, port)
-        progress(f"{host.name} recovers to {target}")
+        progress(f"recovering {host.name} to {target}")
         timeline, lsn = await _recover(cluster, server, target)
         if target.kind == "latest" and end is not None and lsn < end:
             raise ClusterError(
-                f"the archive ends at {format_lsn(lsn)}, {end - lsn} bytes before what the primary had "
-                f"written by then, {format_lsn(end)}: what is between is lost to every restore",
-                hint="outlast logs; is archive_command what it should be?",
+                f"the archive ends at {format_lsn(lsn)}, {end - lsn:,} bytes before the primary's WAL position "
+                f"{format_lsn(end)}; the missing WAL cannot be restored",
+                hint="check archive_command, and run `outlast logs` to look for archiving errors",
             )
         took_s = round(seconds_between(began, now_ns()), 3)
         restoration = Restoration(
@@ -222,13 +226,13 @@ async def _recover(cluster: Cluster, server: PostgresServer, target: RecoveryTar
     def unrestorable() -> ClusterError:
         said = last_lines(server.host.folder / LOG, lines=40)
         fatal = _FATAL.findall(said)
-        reason = fatal[-1] if fatal else "the server ended"
-        lacks = "a restore point of that name" if target.kind == "name" else "WAL that this needs"
+        reason = fatal[-1] if fatal else "the server exited"
+        lacks = "a restore point with that name" if target.kind == "name" else "the required WAL"
         if target.kind == "time":
-            lacks += ", or nothing was committed after that time: --latest"
+            lacks += ", or nothing was committed after that time; try --latest"
         return ClusterError(
             f"the backup cannot be restored to {target}: {reason}\n{last_lines(server.host.folder / LOG)}",
-            hint=f"the archive lacks {lacks}" if _TOO_SHORT in reason else None,
+            hint=f"the archive does not contain {lacks}" if _TOO_SHORT in reason else None,
         )
 
     async def unmet() -> str:
@@ -236,12 +240,12 @@ async def _recover(cluster: Cluster, server: PostgresServer, target: RecoveryTar
         if not await server.pids():
             raise unrestorable()
         if not server.is_ready:
-            return "it recovers still"
+            return "recovery is still in progress"
         try:
             async with await cluster.connect(name) as connection:
                 shown = await server_view(connection)
                 if shown.in_recovery:
-                    return f"it has replayed up to {format_lsn(shown.lsn)}"
+                    return f"WAL has been replayed up to {format_lsn(shown.lsn)}"
                 beginning = (await timeline_starts(connection, shown.timeline))[-1]
         except (psycopg.Error, OSError, TimeoutError) as error:
             return str(error).strip()
@@ -262,11 +266,13 @@ async def _new_host(cluster: Cluster, name: str | None) -> Host:
         number += 1
     wanted = name or f"{PREFIX}{number}"
     if wanted in {*lab.hosts, *(member.name for member in cluster.spec.members())}:
-        raise ConfigError(f"there is a host {wanted} already", hint="outlast status lists them")
+        raise ConfigError(
+            f"a host named {wanted} already exists", hint="run `outlast status` to list the existing hosts"
+        )
     used = {host.address for host in lab.hosts.values()}
     address = next((spare for spare in cluster.spec.spare_addresses() if spare not in used), None)
     if address is None:
-        raise ConfigError(f"the subnet {cluster.spec.subnet} has no address left")
+        raise ConfigError(f"the subnet {cluster.spec.subnet} has no free addresses")
     try:
         NodeSpec(name=wanted, address=address)
     except ValidationError as error:
@@ -280,25 +286,25 @@ async def _new_host(cluster: Cluster, name: str | None) -> Host:
 def _choose(there: tuple[Backup, ...], target: RecoveryTarget) -> list[Backup]:
     """Return the backups to try, in turn. Raises ConfigError when there is none that leads to the target."""
     if not there:
-        raise ConfigError("there is no backup yet", hint="outlast backup makes one")
+        raise ConfigError("there is no backup yet", hint="run `outlast backup` to take one")
     if target.at is None:
         return list(reversed(there)) if target.kind == "name" else [there[-1]]
     if target.at > datetime.now(UTC):
-        raise ConfigError(f"{target} has not come yet", key="--to")
+        raise ConfigError(f"{target} is in the future", key="--to")
     before = [backup for backup in there if backup.stopped <= target.at]
     if not before:
         raise ConfigError(
             f"{target} is before the end of the first backup, {there[0].stopped.isoformat()}",
             key="--to",
-            hint="outlast backups lists them",
+            hint="run `outlast backups` to list the available backups",
         )
     return [before[-1]]
 
 
 def _check(cluster: Cluster) -> None:
     if not isinstance(cluster, HasServers):
-        raise UnavailableError(f"{cluster.spec.system} has no PostgreSQL servers, which backups need")
+        raise UnavailableError(f"backups require PostgreSQL, which {cluster.spec.system} does not use")
     if not cluster.spec.backup:
         raise UnavailableError(
-            f"the lab {cluster.lab.name} keeps no archive", hint="outlast up … --set backup=on"
+            f"the lab {cluster.lab.name} has no WAL archive", hint="start the lab with --set backup=on"
         )

@@ -46,14 +46,14 @@ OPTIONS: Final[Mapping[str, str]] = {
 """What a cluster may set, with pgBackRest's defaults; "" where an option is unset by default."""
 
 _RESERVED: Final[Mapping[str, str]] = {
-    r"repo\d*-cipher.*": "its passphrase would be stored with every run",
+    r"repo\d*-cipher.*": "the passphrase would be stored with every run",
     r"repo\d*-(path|type|host.*|s3.*|gcs.*|azure.*|sftp.*|storage.*)|repo([2-9]|\d\d+)-.*": (
-        "a lab has one repository, in its own directory"
+        "a lab has a single repository, inside the lab directory"
     ),
-    r"pg\d*-.*|stanza|backup-standby": "Outlast runs pgBackRest on the primary's host and tells it the server",
-    r"(lock|spool)-path|config.*|cmd.*": "Outlast decides where pgBackRest's files are",
-    r"log-.*": "Outlast reads pgBackRest's output",
-    r"type|set|target.*|archive-mode|recovery-option": "the backup or restore itself chooses it",
+    r"pg\d*-.*|stanza|backup-standby": "Outlast configures the connection from pgBackRest to the primary",
+    r"(lock|spool)-path|config.*|cmd.*": "Outlast manages pgBackRest's file locations",
+    r"log-.*": "Outlast parses pgBackRest's output",
+    r"type|set|target.*|archive-mode|recovery-option": "the backup and restore commands set this option",
 }
 _WORDS: Final = {"True": "y", "on": "y", "yes": "y", "False": "n", "off": "n", "no": "n"}
 
@@ -70,7 +70,7 @@ def _section(section: Mapping[str, Parameter]) -> Mapping[str, Parameter]:
         for pattern, reason in _RESERVED.items():
             if re.fullmatch(pattern, name):
                 raise problem(f"cannot be set: {reason}", name)
-        raise problem("is not a pgBackRest option that can be set", name, hint=did_you_mean(name, OPTIONS))
+        raise problem("unknown or unsupported pgBackRest option", name, hint=did_you_mean(name, OPTIONS))
     return section
 
 
@@ -79,13 +79,17 @@ PgbackrestSetting = Annotated[Mapping[str, Parameter], AfterValidator(_section)]
 
 def _check(spec: ClusterSpec) -> None:
     if PGBACKREST_SECTION.of(spec) and not spec.backup:
-        raise problem("pgBackRest runs only with backup=on", "pgbackrest", hint="set backup: on")
+        raise problem(
+            "pgBackRest options require backup=on",
+            "pgbackrest",
+            hint="add `backup: on` to the cluster settings",
+        )
 
 
 PGBACKREST_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "pgbackrest",
     dict,
-    "with backup=on, pgbackrest.conf options by name",
+    "pgbackrest.conf options, by name (requires backup=on)",
     annotation=PgbackrestSetting,
     check=_check,
     refusal="outlast.plugins.postgres.backups.backup_options:refused_backup",

@@ -30,12 +30,12 @@ def check_restorable(drill: DrillSpec, cluster: Cluster) -> None:
         return
     if not cluster.spec.backup:
         raise UnavailableError(
-            f"{drill.name} restores from an archive, and {cluster.spec.name} keeps none",
-            hint="--set backup=on, on a fresh lab",
+            f"{drill.name} requires a WAL archive, but {cluster.spec.name} has none",
+            hint="use a new lab with --set backup=on",
         )
     if not _queries(drill):
         raise ConfigError(
-            "needs a workload whose rows can be read back: append",
+            "this check requires a workload whose rows can be read back, such as append",
             file=f"drill {drill.name}",
             key=f"checks.{CHECK}",
         )

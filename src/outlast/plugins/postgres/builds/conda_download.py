@@ -24,8 +24,8 @@ PACKAGE: Final = "postgresql"
 REQUEST_TIMEOUT_S: Final = 300
 INDEX_TIMEOUT_S: Final = 180
 _HINT: Final = (
-    "check the network, HTTPS_PROXY and your conda mirror; without a network, "
-    "name a build of your own with --bin postgres=DIR"
+    "check the network, HTTPS_PROXY and your conda mirror; to work offline, specify a local build with --bin "
+    "postgres=DIR"
 )
 _CREDENTIALS: Final = re.compile(r"(?<=://)[^/\s]*@|(?<=/t/)[^/\s]+/")
 
@@ -43,7 +43,9 @@ async def download(version: str, staging: Path) -> str:
         async with asyncio.timeout(INDEX_TIMEOUT_S):
             index = await gateway.query([channel], platforms, [PACKAGE], recursive=False)
     except TimeoutError:
-        raise UnavailableError(f"no package index after {INDEX_TIMEOUT_S} s", hint=_HINT) from None
+        raise UnavailableError(
+            f"timed out after {INDEX_TIMEOUT_S} s while downloading the package index", hint=_HINT
+        ) from None
     _check_offered(version, {str(record.version) for records in index for record in records})
     try:
         records = await rattler.solve(
@@ -53,7 +55,9 @@ async def download(version: str, staging: Path) -> str:
             virtual_packages=rattler.VirtualPackage.detect(),
         )
     except SolverError as error:
-        raise UnavailableError(f"no build fits this machine: {error}", hint="try another version") from error
+        raise UnavailableError(
+            f"no build is compatible with this machine: {error}", hint="try another version"
+        ) from error
     exact = next(str(record.version) for record in records if record.name.normalized == PACKAGE)
     await rattler.install(
         records,
@@ -74,8 +78,14 @@ def _check_offered(version: str, offered: set[str]) -> None:
     if any(release[: len(wanted)] == wanted for release in releases):
         return
     minors = [f"{major}.{minor}" for major, minor in releases if major == wanted[0]]
-    newest = f"its newest is {releases[-1][0]}" if releases else "it has no PostgreSQL for this platform"
-    raise UnavailableError(f"there is no such version; {'it has ' + ', '.join(minors) if minors else newest}")
+    newest = (
+        f"the newest available version is {releases[-1][0]}"
+        if releases
+        else "PostgreSQL is not available for this platform"
+    )
+    raise UnavailableError(
+        f"version not found; {'available versions: ' + ', '.join(minors) if minors else newest}"
+    )
 
 
 def main() -> None:

@@ -84,6 +84,6 @@ def _read(file: Path) -> dict[str, object]:
         settings = None  # the parser's message may quote a line that holds a password
     if not isinstance(settings, dict):
         raise ConfigError(
-            "cannot be read as conda settings", file=str(file), hint="correct or remove the file"
+            "not a valid conda configuration file", file=str(file), hint="correct or remove the file"
         )
     return settings

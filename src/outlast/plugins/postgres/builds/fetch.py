@@ -47,9 +47,11 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
         UnavailableError: The extra is missing, or the download failed. Nothing is left behind.
     """
     if not re.fullmatch(r"[1-9][0-9]?(\.(0|[1-9][0-9]?))?", version):
-        raise ConfigError(f"{version!r} is not a PostgreSQL version", hint="write it like 17 or 17.4")
+        raise ConfigError(
+            f"{version!r} is not a PostgreSQL version", hint="specify a version such as 17 or 17.4"
+        )
     if int(version.partition(".")[0]) < OLDEST_MAJOR:
-        raise ConfigError(f"PostgreSQL {version} is too old: labs run {OLDEST_MAJOR} and newer")
+        raise ConfigError(f"PostgreSQL {version} is too old: labs require version {OLDEST_MAJOR} or newer")
     if build := fetched(version):
         return build
     extras.require("fetch")
@@ -68,7 +70,7 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
             if not installed(staging / exact / "bin"):
                 raise UnavailableError(
                     f"conda-forge's PostgreSQL {exact} does not run on this machine",
-                    hint="it needs glibc, and a cache (OUTLAST_CACHE) that is not mounted noexec",
+                    hint="this build requires glibc and a cache directory (OUTLAST_CACHE) that is not mounted noexec",
                 )
             shutil.rmtree(folder / exact, ignore_errors=True)  # a damaged build, which fetched() passed over
             (staging / exact).rename(folder / exact)
@@ -102,6 +104,6 @@ async def _download(version: str, staging: Path) -> str:
     reason, _, hint = err.decode(errors="replace").strip().partition("\n")
     raise UnavailableError(
         f"cannot fetch PostgreSQL {version} from conda-forge: "
-        + (reason or f"the download ended with status {process.returncode}"),
+        + (reason or f"the download exited with status {process.returncode}"),
         hint=hint or None,
     )

@@ -157,27 +157,28 @@ def find(
 
 
 def _not_found(version: int | str | None, origin: Origin, *, tls: bool) -> UnavailableError:
-    there = (
-        ", ".join(f"{install.version} ({install.source})" for install in installed(origin)) or "none at all"
-    )
+    there = ", ".join(f"{install.version} ({install.source})" for install in installed(origin)) or "none"
     wanted = f"PostgreSQL {version}" if version else "PostgreSQL"
     if tls:
-        wanted += " built with OpenSSL, which tls=on needs"
+        wanted += " with OpenSSL support (required by tls=on)"
     if isinstance(origin, Path):
         return UnavailableError(
-            f"{origin} has no complete {wanted}; found: {there}",
-            hint=f"it must run here, have {', '.join(NEEDED)}, and match the cluster's version (--set version=…)",
+            f"{origin} does not contain a complete installation of {wanted}; found: {there}",
+            hint=f"the installation must run on this machine, include {', '.join(NEEDED)}, and match the cluster's "
+            "version (--set version=N)",
         )
     if origin:
         return UnavailableError(
-            f"image {origin} has no {wanted}; found: {there}",
-            hint="choose another image, or its version with --set version=…",
+            f"image {origin} does not contain {wanted}; found: {there}",
+            hint="choose another image, or select this image's version with --set version=N",
         )
     if isinstance(version, int) and version < OLDEST_MAJOR:
-        return UnavailableError(f"PostgreSQL {version} is too old: labs run {OLDEST_MAJOR} and newer")
+        return UnavailableError(
+            f"PostgreSQL {version} is too old: labs require version {OLDEST_MAJOR} or newer"
+        )
     return UnavailableError(
-        f"this machine has no {wanted}; found: {there}. "
-        f"To fetch one from conda-forge: outlast install postgresql {version or NEWEST_MAJOR}"
+        f"{wanted} is not installed; found: {there}. To fetch it from conda-forge, run: outlast install postgresql "
+        f"{version or NEWEST_MAJOR}"
     )
 
 

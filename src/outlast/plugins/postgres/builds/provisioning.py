@@ -28,11 +28,11 @@ async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec
         version, lack = need
         if error := extras.missing("fetch"):
             command = f"{error.hint} && outlast install postgresql {version}"
-            raise UnavailableError(f"{lack}; to fetch one from conda-forge: {command}")
+            raise UnavailableError(f"{lack}; to fetch it from conda-forge, run: {command}")
         if not await may_fetch(f"{lack}. Fetch PostgreSQL {version} from conda-forge (about 40 MB)?"):
             raise UnavailableError(
-                f"{lack}; to fetch one from conda-forge: outlast install postgresql {version}",
-                hint=f"or let Outlast fetch what a cluster needs: add --fetch, or set {VARIABLE}=yes",
+                f"{lack}; to fetch it from conda-forge, run: outlast install postgresql {version}",
+                hint=f"to fetch it automatically, add --fetch or set {VARIABLE}=yes",
             )
         await fetch(version, progress)
     if spec.version is None and not spec.backup and (install := postgres_of(spec)).source == FETCHED:
@@ -50,11 +50,11 @@ def _need(spec: ClusterSpec) -> tuple[str, str] | None:
     except UnavailableError:
         major = spec.version or NEWEST_MAJOR
         wanted = f"PostgreSQL {spec.version}" if spec.version else "PostgreSQL"
-        lack = f"this machine has no {wanted}{' built with OpenSSL, which tls=on needs' if spec.tls else ''}"
+        lack = f"{wanted}{' with OpenSSL support (required by tls=on)' if spec.tls else ''} is not installed"
     else:
         lacking = [name for name in libraries if not install.has_library(name)]
         if not lacking or not CONTRIB.issuperset(libraries):
             return None
         major = install.major
-        lack = f"PostgreSQL {install.version} ({install.source}) has no library {', '.join(lacking)}"
+        lack = f"PostgreSQL {install.version} ({install.source}) does not include {', '.join(lacking)}"
     return (str(major), lack) if major >= OLDEST_MAJOR else None

@@ -40,10 +40,12 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
     try:
         given = {key: str(value) for key, value in conninfo_to_dict(config.dsn).items() if value is not None}
     except (ProgrammingError, OperationalError) as error:
-        raise ConfigError(f"is not a connection string: {str(error).strip()}", key="dsn") from error
+        raise ConfigError(f"invalid connection string: {str(error).strip()}", key="dsn") from error
     if "password" in given:
         raise ConfigError(
-            "holds a password", key="dsn", hint="put it into a 0600 file and name that as passfile"
+            "must not contain a password",
+            key="dsn",
+            hint="store the password in a file with mode 0600, and set passfile to its path",
         )
     try:
         hosts = per_host(given)

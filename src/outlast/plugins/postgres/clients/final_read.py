@@ -27,8 +27,8 @@ def read_values(connection: psycopg.Connection[Any], values_sql: str) -> I64:
         data = b"".join(copy)
     body = len(data) - _HEADER_BYTES - _TRAILER_BYTES
     if body % _ROW.itemsize:
-        raise ClusterError(f"{values_sql} does not return one bigint column without nulls")
+        raise ClusterError(f"the query must return one bigint column without nulls: {values_sql}")
     rows = np.frombuffer(data, dtype=_ROW, count=body // _ROW.itemsize, offset=_HEADER_BYTES)
     if not ((rows["fields"] == 1) & (rows["bytes"] == 8)).all():
-        raise ClusterError(f"{values_sql} does not return one bigint column without nulls")
+        raise ClusterError(f"the query must return one bigint column without nulls: {values_sql}")
     return rows["value"].astype(np.int64)

@@ -1,4 +1,4 @@
-"""The lines by which a program reports its operations; docs/workloads.md is the reference.
+"""The lines by which a program reports its operations; docs/guides/test-your-application.md is the reference.
 
 invoke ID               an attempt begins; a retry uses the same ID again
 ok ID                   it was acknowledged
@@ -46,9 +46,15 @@ class LineRecorder:
             self._complete(number, Outcome[word.upper()], "" if word == "ok" else event[3] or "unclassified")
             return True
         if number in self._open:
-            self._complete(number, Outcome.INFO, "unreported before its retry")
+            self._complete(
+                number, Outcome.INFO, "the program retried this operation without reporting its outcome"
+            )
         elif not self._free:
-            self._complete(next(iter(self._open)), Outcome.INFO, f"unreported with {OPEN_MAX} more in flight")
+            self._complete(
+                next(iter(self._open)),
+                Outcome.INFO,
+                f"the program started {OPEN_MAX} more operations without reporting this one",
+            )
         self._open[number] = self._free.pop()
         self._recorder.invoke(self._open[number], self._function, number, now_ns())
         return True

@@ -76,7 +76,9 @@ class ProgramWorker:
     def __init__(self, config: WorkerConfig) -> None:
         workload: object = WORKLOADS.get(config.workload)
         if not isinstance(workload, OwnProgram):
-            raise ConfigError(f"{config.workload} is no program", key="workload")
+            raise ConfigError(
+                f"the workload {config.workload} does not run an external program", key="workload"
+            )
         self._workload = workload
         self._config = config
         self._recorder = Recorder(
@@ -105,14 +107,16 @@ class ProgramWorker:
                 code, last = self._once()
                 if not self._workload.restarts or self._stopped:
                     break
-                self._note(_LINE, self._config.workload, Outcome.FAIL, f"it ended with {code}: {last}")
+                self._note(
+                    _LINE, self._config.workload, Outcome.FAIL, f"the program exited with code {code}: {last}"
+                )
                 time.sleep(AGAIN_S)
             good = code == 0 or (self._stopped and code in (-signal.SIGTERM, 128 + signal.SIGTERM))
             failure = "" if good else f"exit code {code}: {last}"
             if not self._in_kit:
                 self._note(_LIFE, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
             elif not self._stopped:
-                self._log(f"ended with exit code {code}: {last}")
+                self._log(f"exited with code {code}: {last}")
         finally:
             self._recorder.close()
 

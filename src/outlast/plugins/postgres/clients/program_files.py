@@ -36,7 +36,9 @@ def stage_program(argv: Sequence[str], folder: Path, into: Path) -> tuple[tuple[
                 place.mkdir(parents=True)
         arguments = tuple(_brought(word, folder, place, into / f"{n}") for n, word in enumerate(argv))
     except (OSError, shutil.Error) as error:
-        raise ConfigError(f"cannot be brought to the lab: {error}", key="workload.command.argv") from error
+        raise ConfigError(
+            f"cannot copy the program into the lab: {error}", key="workload.command.argv"
+        ) from error
     return arguments, place
 
 

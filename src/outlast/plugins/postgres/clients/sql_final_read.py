@@ -15,6 +15,7 @@ from outlast.clock import now_ns
 from outlast.errors import ClusterError
 from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
+from outlast.history.wording import plural
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
@@ -79,17 +80,17 @@ class SqlFinalRead:
         primary = (await cluster.view()).primary
         if primary is None:
             raise ClusterError(
-                "no node accepts writes after everything was healed, so nothing can be read back"
+                "cannot read the data back: no node accepts writes after all faults were healed"
             )
         try:
             connection = await self._connect(primary)
         except (psycopg.Error, OSError, TimeoutError) as error:
-            raise ClusterError(f"{primary} cannot be read back: {error}") from error
+            raise ClusterError(f"cannot read the data back from {primary}: {error}") from error
         try:
             await wait_for(
                 partial(_waiting_commits, connection, primary),
                 CATCH_UP_TIMEOUT_S,
-                "commits to be through with their wait for a synchronous standby",
+                "pending commits to be confirmed by a synchronous standby",
             )
             if text(POSTGRESQL.of(cluster.spec).parameters.get("synchronous_commit")) == "off":
                 await connection.execute(_FLUSH)
@@ -99,7 +100,7 @@ class SqlFinalRead:
             starts = await timeline_starts(connection, shown.timeline)
         except (psycopg.Error, OSError) as error:
             # A damaged page, say. What it means is the drill's business.
-            raise ClusterError(f"{primary} cannot be read back: {str(error).strip()}") from error
+            raise ClusterError(f"cannot read the data back from {primary}: {str(error).strip()}") from error
         finally:
             await connection.close()
         names = [node.name for node in cluster.spec.nodes]
@@ -183,7 +184,7 @@ async def _waiting_commits(connection: Connection, primary: str) -> str:
     cursor = await connection.execute(_WAITING)
     row = await cursor.fetchone()
     waiting = 0 if row is None else row[0]
-    return f"{waiting} of them wait on {primary}" if waiting else ""
+    return f"{plural(waiting, 'commit is', 'commits are')} still waiting on {primary}" if waiting else ""
 
 
 async def values_of(connection: Connection, query: str) -> I64:

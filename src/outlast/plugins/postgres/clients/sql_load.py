@@ -46,8 +46,8 @@ def check_access(workload: SendsSql, cluster: Cluster, kind: str) -> None:
 
 def _no_servers(workload: SendsSql, spec: ClusterSpec) -> UnavailableError:
     return UnavailableError(
-        f"the workload {workload.name} needs PostgreSQL servers, which {spec.system} lacks",
-        hint="workloads log and kv speak other protocols",
+        f"the workload {workload.name} requires PostgreSQL, which {spec.system} does not use",
+        hint="use the log or kv workload for other protocols",
     )
 
 
@@ -56,7 +56,7 @@ async def create_tables(workload: SendsSql, cluster: Cluster) -> None:
     assert isinstance(cluster, HasServers)
     primary = (await cluster.view()).primary
     if primary is None:
-        raise ClusterError("no node accepts writes, so the workload's tables cannot be made")
+        raise ClusterError("cannot create the workload's tables: no node accepts writes")
     database, user = cluster.spec.database, cluster.spec.user
     try:
         if isinstance(workload, NeedsSuperuser):
@@ -70,13 +70,14 @@ async def create_tables(workload: SendsSql, cluster: Cluster) -> None:
             await _execute(connection, workload.setup)
     except psycopg.errors.FeatureNotSupported as error:  # an extension that this PostgreSQL comes without
         raise UnavailableError(
-            f"the workload {workload.name} needs what {primary} lacks: {error.diag.message_primary}",
-            hint="outlast ls workloads says what each needs",
+            f"the workload {workload.name} requires a feature that is not available on {primary}: "
+            f"{error.diag.message_primary}",
+            hint="run `outlast ls workloads` to see each workload's requirements",
         ) from error
     except psycopg.Error as error:
         raise ClusterError(
-            f"the tables of the workload {workload.name} cannot be made on {primary}: {str(error).strip()}",
-            hint="outlast ls workloads says what each needs",
+            f"cannot create the tables for the workload {workload.name} on {primary}: {str(error).strip()}",
+            hint="run `outlast ls workloads` to see each workload's requirements",
         ) from error
 
 

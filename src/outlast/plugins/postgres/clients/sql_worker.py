@@ -150,7 +150,7 @@ class SqlWorker:
             self._wait(min(now_ns() + TICK_NS, until_ns))
         for client in self._clients:
             if client.state is _BUSY:
-                self._complete_lost(client, "still open when the load had ended")
+                self._complete_lost(client, "still in progress when the workload stopped")
             client.drop()
         self._sockets.close()
 
@@ -278,7 +278,7 @@ class SqlWorker:
     def _on_error(self, client: SqlClient, at_ns: int) -> None:
         """Complete an op that the server answered with an error; the connection may still be good."""
         if client.error is None:
-            self._lose(client, "an answer without rows")
+            self._lose(client, "the query returned no rows")
             return
         sqlstate, severity, text = error_text(client.error)
         outcome = outcome_of_error(sqlstate, severity)

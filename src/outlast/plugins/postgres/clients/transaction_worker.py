@@ -106,7 +106,7 @@ class TransactionWorker(SqlWorker):
         result, client.rows, client.error = client.error or client.rows, None, None
         running = self._open[client.index]
         if result is None or running.refusal is not None:  # the end of ROLLBACK
-            self._end(client, at_ns, Outcome.FAIL, running.refusal or "an empty answer")
+            self._end(client, at_ns, Outcome.FAIL, running.refusal or "the server returned an empty response")
         elif result.status not in _OK:
             client.error = result
             self._on_error(client, at_ns)
@@ -119,7 +119,7 @@ class TransactionWorker(SqlWorker):
         elif result.command_status == b"COMMIT":
             self._acknowledge(client, running, at_ns)
         else:
-            self._end(client, at_ns, Outcome.FAIL, "COMMIT was answered with ROLLBACK")
+            self._end(client, at_ns, Outcome.FAIL, "the server rolled back the transaction at COMMIT")
 
     def _acknowledge(self, client: SqlClient, running: _Open, at_ns: int) -> None:
         told = running.txn.told(running.answers)

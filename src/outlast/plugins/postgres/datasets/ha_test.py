@@ -27,5 +27,7 @@ class HaTestDataset:
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
         """Refuse: tests count what they write."""
         raise ConfigError(
-            "the dataset ha-test makes no rows", key="dataset_rows", hint="dataset=healthcare does"
+            "the ha-test dataset cannot generate rows",
+            key="dataset_rows",
+            hint="use --set dataset=healthcare to generate rows",
         )

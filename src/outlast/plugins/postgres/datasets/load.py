@@ -34,12 +34,12 @@ def check_dataset(spec: ClusterSpec) -> None:
     """Raise ConfigError when a spec asks for a dataset where none can be, or for made rows that it has not."""
     name = DATASET.of(spec)
     if name is not None and not spec.traits.has_servers:
-        raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
+        raise ConfigError(f"a dataset requires PostgreSQL, which {spec.system} does not use", key="dataset")
     check_dataset_rows(spec)
     if name is None or spec.dataset_rows == 0:
         return
     if spec.dataset_rows < ROWS_MIN:
-        raise ConfigError(f"must be 0, or {ROWS_MIN} and more", key="dataset_rows")
+        raise ConfigError(f"must be 0 or at least {ROWS_MIN}", key="dataset_rows")
     next(DATASETS[name].generated(ROWS_MIN, SEED))
 
 
@@ -66,8 +66,8 @@ async def load_dataset(cluster: Cluster, progress: Progress) -> int:
         finally:
             await connection.close()
     except (psycopg.Error, OSError) as error:
-        raise ClusterError(f"the dataset {dataset.name} could not be loaded: {str(error).strip()}") from error
-    progress(f"{dataset.name}: {rows} rows in {seconds_between(start, now_ns()):.1f} s")
+        raise ClusterError(f"cannot load the dataset {dataset.name}: {str(error).strip()}") from error
+    progress(f"{dataset.name}: loaded {rows:,} rows in {seconds_between(start, now_ns()):.1f} s")
     return rows
 
 

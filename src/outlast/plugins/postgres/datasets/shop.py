@@ -50,5 +50,7 @@ class ShopDataset:
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
         """Refuse: it is a handful of rows to look at."""
         raise ConfigError(
-            "the dataset shop makes no further rows", key="dataset_rows", hint="dataset=healthcare does"
+            "the shop dataset cannot generate additional rows",
+            key="dataset_rows",
+            hint="use --set dataset=healthcare to generate rows",
         )

@@ -40,7 +40,7 @@ from outlast.systems.registry import system
 ATTEMPTS_MAX: Final = 8
 """Edits that one editor may propose for one setting. Each costs an import."""
 _NO_CONTEXT: Final = (
-    "The diff hides lines that may hold secrets: apply it with patch -p1 or git apply --unidiff-zero."
+    "The diff omits lines that may contain secrets. Apply it with patch -p1 or git apply --unidiff-zero."
 )
 _MEMBERS: Final = {"nodes": "database nodes", "dcs": "DCS members, each on its own machine"}
 
@@ -102,7 +102,7 @@ class UserFiles:
     def _outdated_options(self, change: SettingsChange) -> Iterator[str]:
         for text in self.overrides:
             if _overlaps(text, change.settings):
-                yield f"When you assess the changed cluster, leave out --set {shlex.quote(text)}."
+                yield f"When you assess the changed cluster, omit --set {shlex.quote(text)}."
 
 
 @dataclass(slots=True)
@@ -243,10 +243,10 @@ def _described(change: SettingsChange) -> Iterator[str]:
                 for one in change.after.services
                 if one.name not in {s.name for s in change.before.services}
             ]
-            yield f"Add to the cluster: {', '.join(new)}." if new else _as_options(change.only([path]))
+            yield f"Add {', '.join(new)} to the cluster." if new else _as_options(change.only([path]))
         elif path[0] == "nodes":
             yield f"On {change.after.nodes[int(path[1])].name}, set {dotted(path[2:])} to {plain_value(value)}."
         elif path[0] == "pgbouncer":
             yield f"In pgbouncer.ini, set {path[-1]} = {plain_value(value)} and reload PgBouncer."
         else:
-            yield f"Give your cluster the equivalent of {_as_options(change.only([path]))}."
+            yield f"Apply the equivalent of {_as_options(change.only([path]))} to your cluster."

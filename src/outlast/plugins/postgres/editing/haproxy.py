@@ -19,7 +19,7 @@ _SERVER_OPTIONS: Final = {
     "shutdown_sessions": "on-marked-down",
 }
 _SERVER_LINES: Final = ("default-server", "server", "server-template")
-_RELOAD: Final = "Reload every HAProxy: systemctl reload haproxy"
+_RELOAD: Final = "Reload every HAProxy instance: systemctl reload haproxy"
 
 
 class HaproxyEditor(ConfigEditor):

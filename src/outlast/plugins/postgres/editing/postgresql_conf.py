@@ -32,8 +32,8 @@ _ANY_STANDBY: Final = (
     "application names instead."
 )
 _NEVER_FALLS_BACK: Final = (
-    f"PostgreSQL never stops waiting by itself. For sync=on, as it was tested, your failover tooling must clear "
-    f"{STANDBY_NAMES} while no standby is connected."
+    "PostgreSQL never falls back to asynchronous replication by itself. To match the tested sync=on, your failover "
+    f"tooling must clear {STANDBY_NAMES} while no standby is connected."
 )
 
 

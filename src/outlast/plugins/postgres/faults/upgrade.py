@@ -1,4 +1,4 @@
-"""An operator upgrades the cluster, timed and judged like a fault. See docs/upgrades.md."""
+"""An operator upgrades the cluster, timed and judged like a fault. See docs/guides/scenarios.md."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ def take_identity(
     if text := walk.text(*tag):
         take_tag(walk.draft, walk.at(*tag), text)
     else:
-        walk.draft.unknown(Fact.VERSION, "it depends on the chart's version")
+        walk.draft.unknown(Fact.VERSION, "the PostgreSQL version depends on the chart version")
     if text := walk.text(*database):
         walk.draft.take(walk.at(*database), ("database",), text)
     if text := walk.text(*user):

@@ -33,7 +33,7 @@ def last_lines(lines: Iterable[Assignment], draft: Draft) -> dict[str, Assignmen
     last: dict[str, Assignment] = {}
     for line in lines:
         if line.name in last:
-            draft.leave_out(last[line.name].at, f"{line.at.file}:{line.at.line} overrides it")
+            draft.leave_out(last[line.name].at, f"overridden by {line.at.file}:{line.at.line}")
         last[line.name] = line
     return last
 
@@ -46,8 +46,10 @@ def _expanded(source: Source, draft: Draft, seen: list[Path]) -> Iterator[Assign
         if match is None:
             template = "{{" in text or "{%" in text
             raise At(source.file, number, "").error(
-                "is an unfilled template" if template else "is not an assignment",
-                hint="import the rendered file" if template else "a line is NAME = VALUE or a # comment",
+                "this line is an unrendered template" if template else "syntax error",
+                hint="import the rendered file"
+                if template
+                else "write each line as NAME = VALUE or as a # comment",
             )
         at, name = At(source.file, number, match[1]), match[1].lower()
         value = match[3].strip() if match[2] is None else _unescaped(match[2])
@@ -76,13 +78,18 @@ def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: boo
         path = None
     if path is None:
         draft.leave_out(at, f"{shown(target)} was not found")
-        draft.warn(at, f"the settings in {shown(target)} were not read: copy it beside this file")
+        draft.warn(
+            at,
+            f"the settings in {shown(target)} were not read; copy that file into the same directory as this one",
+        )
         return []
     files = sorted(file for file in path.glob("[!.]*.conf") if file.is_file()) if folder else [path]
     seen += files
     if len(seen) > INCLUDED_MAX:
-        raise at.error(f"includes more than {INCLUDED_MAX} files", hint="does a file include itself?")
-    draft.accept(at, f"{shown(target)} is read here")
+        raise at.error(
+            f"includes more than {INCLUDED_MAX} files", hint="check for a file that includes itself"
+        )
+    draft.accept(at, f"read the included file {shown(target)}")
     return [Source.read(str(file)) for file in files]
 
 

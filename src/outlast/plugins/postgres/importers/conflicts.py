@@ -24,11 +24,12 @@ def check_understood(draft: Draft, files: Sequence[str]) -> None:
     if not (has_members or settings or has_read or has_taken or draft.without_servers):
         if not draft.selected and draft.options.cluster is not None:
             raise At(f"--cluster {draft.options.cluster}", None, "").error(
-                "the files describe no cluster of that name", hint="import without it to see their clusters"
+                "the files do not describe a cluster with that name",
+                hint="omit --cluster to see which clusters the files describe",
             )
         raise At(files[0], None, "").error(
-            "has no server or setting that Outlast understands",
-            hint="if it was taken for the wrong kind of file, name the right one with --format",
+            "the file contains no servers or settings that Outlast recognises",
+            hint="if the file type was detected incorrectly, specify it with --format",
         )
 
 
@@ -39,15 +40,15 @@ def check_manager(draft: Draft) -> None:
         if chosen is None:
             raise at.error(
                 f"this cluster is managed by {name}, which Outlast cannot run",
-                hint="to test the same servers under another manager, choose one with --system",
+                hint="to test the same servers with another cluster manager, choose one with --system",
             )
-        draft.warn(at, f"{chosen} replaces {name}, so the failover of {name} is not tested")
+        draft.warn(at, f"the lab runs {chosen} instead of {name}, so failover with {name} is not tested")
     needed = min(DEFINITE, max((strength for strength, _ in draft.claims.values()), default=0))
     rivals = {name: at for name, (strength, at) in draft.claims.items() if strength >= needed}
     if chosen is None and len(rivals) > 1:
         found = " and ".join(f"{name} ({location(at)})" for name, at in rivals.items())
         raise list(rivals.values())[-1].error(
-            f"the files describe different managers: {found}",
+            f"the files describe different cluster managers: {found}",
             hint=f"choose one with {' or '.join(f'--system {name}' for name in rivals)}",
         )
     for name, at in rivals.items():
@@ -67,8 +68,10 @@ def check_cluster(draft: Draft) -> None:
     wanted = draft.options.cluster
     if wanted is not None and not draft.selected and name != wanted:
         raise At(f"--cluster {wanted}", None, "").error(
-            "the files describe no cluster of that name",
-            hint=f"they describe {shown(name)}" if name else "they name no cluster, so leave the option out",
+            "the files do not describe a cluster with that name",
+            hint=f"use --cluster {shown(name)}"
+            if name
+            else "omit --cluster, because the files do not name a cluster",
         )
 
 
@@ -102,14 +105,14 @@ def check_nodes(draft: Draft) -> None:
             draft.assume(Fact.NODES, "servers with different names and addresses are different nodes")
             draft.warn(
                 strangers[0].at,
-                f"no name or address ties {names} to {unmatched} of {file}, so each counts as a node; "
-                "if some are the same server, set the number with --nodes",
+                f"cannot match {names} to {unmatched} of {file} by name or address, so each counts as a separate "
+                "node; if some are the same server, set the node count with --nodes",
             )
 
 
 def _drop_template(draft: Draft, node: DraftNode, file: str) -> None:
     """Remove a node without a name or an address: its file is the configuration that all nodes share."""
     draft.nodes.remove(node)
-    draft.change(node.at, f"it names no node, so it applies to the nodes of {file}")
+    draft.change(node.at, f"no node is specified, so these settings apply to the nodes in {file}")
     for other in draft.nodes:
         other.tags = {**node.tags, **other.tags}

@@ -132,9 +132,11 @@ class DraftState:
         at = list(clusters.values())[1]
         if wanted is None:
             raise at.error(
-                f"describes {len(clusters)} clusters: {names}", hint="choose one with --cluster NAME"
+                f"the file describes {len(clusters)} clusters: {names}", hint="choose one with --cluster NAME"
             )
-        raise at.error(f"has no cluster named {shown(wanted)}", hint=f"--cluster takes one of {names}")
+        raise at.error(
+            f"the file has no cluster named {shown(wanted)}", hint=f"set --cluster to one of: {names}"
+        )
 
     def note(self, at: At, action: Action, text: str) -> None:
         """Add a note on how a line was used."""
@@ -177,13 +179,13 @@ class DraftState:
         held = self.precedences.get(to, Precedence.FILE)
         if to not in self.settings or precedence > held:
             if before != value:
-                self.retract(to, f"{at.file}:{at.line} overrides it with {shown(value)}")
+                self.retract(to, f"overridden with {shown(value)} by {at.file}:{at.line}")
             self.settings[to], self.precedences[to] = (value, at), precedence
             self.disputed.pop(to, None)
         elif before != value:
             if precedence == held:
                 self.disputed.setdefault(to, (value, at))
-            self.leave_out(at, f"{key} is {shown(before)} already, by {first.file}:{first.line}")
+            self.leave_out(at, f"{key} is already set to {shown(before)} by {first.file}:{first.line}")
             return
         words = text or f"{key}: {shown(value)}"
         self.note(at, Action.CHANGED if why else Action.TAKEN, f"{words}; {why}" if why else words)
@@ -254,7 +256,11 @@ class DraftState:
             clean, number = f"pg-node-{number}", number + 1
         if name and clean != name:
             self.renamed[name] = clean
-            self.change(at, f"the node {shown(name)} is called {clean}: letters, digits, - and _")
+            self.change(
+                at,
+                f"the node {shown(name)} is renamed to {clean}, because names may contain only letters, digits, - "
+                "and _",
+            )
         return clean
 
     def service(self, kind: str, name: str, at: At) -> str:

@@ -27,9 +27,11 @@ def facts_of(
     unseen = FactEvidence(Basis.UNKNOWN, reason="none of these files sets it")
     default = FactEvidence(Basis.ASSUMED, reason=f"{spec.traits.title or spec.system}'s default")
     unstated = default if has_manager_config else unseen
-    newest = FactEvidence(Basis.UNKNOWN, reason="no file states it; --set version=N does")
+    newest = FactEvidence(Basis.UNKNOWN, reason="not specified in any file; use --set version=N")
     paces = ", ".join(f"{path[-1]} {value}" for path, value in timing.items())
-    no_timing = FactEvidence(Basis.ASSUMED, reason="no manager sets it, so Outlast's operator fails over")
+    no_timing = FactEvidence(
+        Basis.ASSUMED, reason="there is no cluster manager, so Outlast performs the failover"
+    )
     return (
         ImportedFact(Fact.MANAGER, spec.system, _manager(draft)),
         ImportedFact(Fact.NODES, _nodes_text(spec), _nodes(draft)),
@@ -91,10 +93,10 @@ def _manager(draft: Draft) -> FactEvidence:
     if recorded := assumed or unknown:
         return recorded
     if at is None:
-        return FactEvidence(Basis.UNKNOWN, reason="no file names one")
+        return FactEvidence(Basis.UNKNOWN, reason="not specified in any file")
     if any(kind == draft.system for kind, _ in draft.services.values()):
         return FactEvidence(Basis.READ, at)  # the proxy is the manager
-    return FactEvidence(Basis.ASSUMED, at, "the closest match; --system chooses another")
+    return FactEvidence(Basis.ASSUMED, at, "the closest match; use --system to choose another")
 
 
 def _nodes(draft: Draft) -> FactEvidence:
@@ -102,11 +104,13 @@ def _nodes(draft: Draft) -> FactEvidence:
         return _option(f"--nodes {draft.options.nodes}")
     described = len(draft.nodes) - draft.added_nodes
     if not described:
-        no_server = FactEvidence(Basis.UNKNOWN, reason="the files name no server; --nodes sets the number")
+        no_server = FactEvidence(
+            Basis.UNKNOWN, reason="the files list no servers; use --nodes to set the node count"
+        )
         return _recorded(draft, Fact.NODES, Basis.UNKNOWN) or no_server
     if draft.added_nodes:
         return FactEvidence(
-            Basis.ASSUMED, draft.nodes[0].at, "the files describe one node; --nodes sets the number"
+            Basis.ASSUMED, draft.nodes[0].at, "the files describe one node; use --nodes to set the node count"
         )
     return _recorded(draft, Fact.NODES, Basis.READ, Basis.ASSUMED) or FactEvidence(
         Basis.READ, draft.nodes[0].at
@@ -121,7 +125,7 @@ def _roles(draft: Draft) -> FactEvidence:
     if primary := next((node for node in draft.nodes if node.role == "primary"), None):
         return FactEvidence(Basis.READ, primary.at)
     first = FactEvidence(
-        Basis.ASSUMED, reason="no file names the primary, so the first eligible node starts as it"
+        Basis.ASSUMED, reason="no file specifies the primary, so the first eligible node is used"
     )
     return _recorded(draft, Fact.ROLES, Basis.UNKNOWN) or first
 
@@ -164,4 +168,4 @@ def _version_text(draft: Draft, spec: ClusterSpec) -> str:
     stated = spec.production_version
     if stated is None or stated.partition(".")[0] == str(spec.version):
         return str(stated or spec.version or f"the newest installed{f' ({runs})' if runs else ''}")
-    return f"{runs or 'the newest installed'}, in place of {stated}"
+    return f"{runs or 'the newest installed'}, instead of {stated}"

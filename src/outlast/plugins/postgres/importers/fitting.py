@@ -43,7 +43,7 @@ def _fit_postgresql(draft: Draft) -> None:
                 for library in PRELOADS
                 if ("postgresql", "parameters", library) in draft.settings
             )
-            why = "the version on this machine that has the libraries to preload"
+            why = "this installed version has the required preload libraries"
             draft.take(at, ("version",), major, why=why)
             draft.assume(Fact.VERSION, why, at)
     for setting in PRELOADS:
@@ -72,10 +72,10 @@ def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
     kept = [name for name in names if name not in lacking]
     other = draft.machine.with_libraries(lacking)
     has = other is not None and not draft.machine.lacking(other, lacking)
-    offer = f"version={other} has it" if has else "no PostgreSQL on this machine has it"
+    offer = f"version={other} includes it" if has else "no installed PostgreSQL includes it"
     if major is not None and CONTRIB.issuperset(lacking):
-        offer += f"; outlast install postgresql {major} fetches a build that has it, for another import"
-    why = f"{', '.join(lacking)} is not in the PostgreSQL that will run; {offer}"
+        offer += f"; run `outlast install postgresql {major}` to fetch a build that does, then import again"
+    why = f"the selected PostgreSQL does not include {', '.join(lacking)}; {offer}"
     draft.warn(at, f"not preloaded: {why}")
     if kept:
         draft.settings[path] = (",".join(kept), at)
@@ -103,7 +103,7 @@ def _fit_hba(draft: Draft) -> None:
         ]
         for index in taken:
             draft.notes[index] = replace(draft.notes[index], action=Action.LEFT_OUT, words=why)
-        draft.warn(draft.notes[taken[0]].at if taken else first, f"{why}; it is left out")
+        draft.warn(draft.notes[taken[0]].at if taken else first, f"{why}; the rule is skipped")
     draft.settings[path] = (kept, first)
 
 
@@ -126,7 +126,7 @@ def _drop_refused(draft: Draft, section: tuple[str, ...], reasons: Mapping[str, 
         _, at = draft.settings[*section, next(iter(reasons))]
         draft.warn(
             at,
-            f"this machine's {section[0]} refuses these settings, so they are left out: {', '.join(reasons)}",
+            f"the installed {section[0]} rejects these settings, so they are skipped: {', '.join(reasons)}",
         )
     for name, reason in reasons.items():
         draft.retract((*section, name), reason)

@@ -47,22 +47,24 @@ _FOLLOWS: Final = {
 """Settings that default to the value of another."""
 _LEFT_OUT: Final[Mapping[str, str]] = {
     **dict.fromkeys(
-        ("log", "log-format", "log-tag", "user", "group", "chroot", "daemon", "pidfile"), "the lab decides it"
+        ("log", "log-format", "log-tag", "user", "group", "chroot", "daemon", "pidfile"),
+        "Outlast manages this setting in the lab",
     ),
     **dict.fromkeys(
-        ("stats", "nbproc", "nbthread", "cpu-map", "ulimit-n", "external-check"), "the lab decides it"
+        ("stats", "nbproc", "nbthread", "cpu-map", "ulimit-n", "external-check"),
+        "Outlast manages this setting in the lab",
     ),
     **dict.fromkeys(
         ("acl", "use_backend", "tcp-request", "http-request"),
-        "the lab's ports lead to the primary or to the standbys, without rules",
+        "routing rules are not imported; the lab has one port for the primary and one for the standbys",
     ),
-    "maxconn": "the lab has one limit: maxconn of global",
+    "maxconn": "the lab uses only the global maxconn limit",
     "bind": "the lab's HAProxy has its own ports for writes, reads and statistics",
 }
 _NOT_NODES: Final = {
-    "other": "its servers are not PostgreSQL",
-    "pooler": "its servers are poolers or proxies, and do not become nodes",
-    "unknown": "no port, name or check shows that its servers are PostgreSQL, so they do not become nodes",
+    "other": "the servers in this backend are not PostgreSQL servers",
+    "pooler": "the servers in this backend are poolers or proxies, so they are not imported as nodes",
+    "unknown": "these servers have no PostgreSQL port, name or health check, so they are not imported as nodes",
 }
 
 Setting = tuple[str, JsonValue, At]
@@ -109,7 +111,7 @@ class HaproxyImporter:
             if ports.setdefault(backend.role, backend) is backend:
                 _take_port(draft, backend, _frontends(backend, sections))
             else:
-                draft.leave_out(backend.at, f"a lab's HAProxy has one port for {_purpose(backend)}")
+                draft.leave_out(backend.at, f"the lab's HAProxy has only one port for {_purpose(backend)}")
         _take_settings(draft, list(ports.values()), sections)
         _note_the_rest(draft, sections, backends)
 
@@ -136,8 +138,10 @@ def _backends(draft: Draft, source: Source, sections: Sequence[Section]) -> list
     poolers = [proxy for proxy in proxies if proxy.leads_to == "pooler"]
     if not databases and not poolers:
         raise At(source.file, None, "").error(
-            "has no backend with a PostgreSQL port, name or check" if proxies else "names no servers",
-            hint="a server line per node is what is read; mark their backend with option pgsql-check",
+            "no backend has a PostgreSQL port, name or health check"
+            if proxies
+            else "the file lists no servers",
+            hint="add a server line for each node, and `option pgsql-check` to their backend",
         )
     chosen = _cluster(draft, databases) if databases else poolers
     for proxy in proxies:
@@ -186,7 +190,10 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
     for group in groups:
         if group is not named[name]:
             say = draft.leave_out if group in writable else draft.warn
-            say(group[0].at, f"its servers are not taken for part of the cluster behind {name}")
+            say(
+                group[0].at,
+                f"the servers in this backend are not treated as part of the cluster behind {name}",
+            )
     return named[name]
 
 
@@ -199,15 +206,18 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
     for backend in backends:
         if template := backend.last("server-template"):
             if draft.nodes and not lists:
-                draft.leave_out(template.at, "the other files name the nodes")
+                draft.leave_out(template.at, "the nodes are taken from the other files")
                 continue
-            draft.assume(Fact.NODES, "one for each slot of server-template", template.at)
+            draft.assume(Fact.NODES, "one node for each server-template slot", template.at)
             if draft.options.nodes is None:
-                draft.warn(template.at, "DNS may fill fewer slots; state the number of nodes with --nodes")
+                draft.warn(
+                    template.at,
+                    "DNS may return fewer servers than server-template has slots; set the node count with --nodes",
+                )
         lists.append([_listed(backend, server) for server in backend.servers])
     nodes = listed_nodes(draft, lists)
     for server, node in nodes.items():
-        draft.accept(server.at, f"the node {node.name}")
+        draft.accept(server.at, f"the node {node.name} is imported")
     first = backends[0]
     if (
         first.role == READ
@@ -216,13 +226,13 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
     ):
         _add_primary(draft, first, list(nodes))
     if pooled := [server for server in first.servers if server.is_pooler]:
-        draft.warn(pooled[0].at, "the lab's HAProxy reaches PostgreSQL directly, not through this pooler")
+        draft.warn(pooled[0].at, "the lab's HAProxy connects to PostgreSQL directly, not through this pooler")
     active = [server for server in first.servers if "backup" not in server.options]
     is_fixed = first.role == WRITE and first.path is None and len(active) == 1
     writer = nodes.get(_listed(first, active[0])) if is_fixed else None
     if writer is not None and not any(node.role == "primary" for node in draft.nodes):
         writer.role = "primary"
-        draft.assume(Fact.ROLES, "the only server that gets writes is the primary", active[0].at)
+        draft.assume(Fact.ROLES, "the only server that receives writes is the primary", active[0].at)
 
 
 def _add_primary(draft: Draft, backend: Section, servers: Sequence[ListedServer]) -> None:
@@ -234,10 +244,10 @@ def _add_primary(draft: Draft, backend: Section, servers: Sequence[ListedServer]
     )
     if named is not None:
         draft.node(named.name, named.host, named.port, named.at).role = "primary"
-        draft.assume(Fact.ROLES, "by the servers' names", named.at)
+        draft.assume(Fact.ROLES, "inferred from the server names", named.at)
         return
     draft.node("", "", None, backend.at).role = "primary"
-    draft.assume(Fact.NODES, "the listed standbys and a primary", backend.at)
+    draft.assume(Fact.NODES, "the listed standbys plus one primary", backend.at)
     draft.warn(
         backend.at, "the name of this backend suggests that it lists only standbys, so a primary is added"
     )
@@ -259,8 +269,8 @@ def _claim(draft: Draft, backends: Sequence[Section]) -> None:
             if is_only_evidence and draft.system == "patroni":
                 draft.warn(
                     backend.check.at,
-                    "no file has Patroni's own settings, so the lab has its defaults, such as use_pg_rewind off; "
-                    "import your patroni.yml too",
+                    "no Patroni configuration was found, so the lab uses Patroni's defaults, such as use_pg_rewind "
+                    "off; import your patroni.yml too",
                 )
             if is_only_evidence and PATRONI_PORT in map(backend.check_port, backend.servers):
                 draft.read(Fact.MANAGER, backend.check.at)
@@ -269,42 +279,43 @@ def _claim(draft: Draft, backends: Sequence[Section]) -> None:
     if not draft.claims:
         draft.claim("streaming", 2, at)
         if backends[0].path is not None:
-            draft.unknown(Fact.MANAGER, "an unknown program answers the health check", at)
+            draft.unknown(Fact.MANAGER, "the health check is served by an unknown program", at)
 
 
 def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:
-    draft.accept(backend.at, f"the lab's port for {_purpose(backend)}")
+    draft.accept(backend.at, f"used as the lab's port for {_purpose(backend)}")
     purpose = "" if backend.role == WRITE else "/read"
     for line in (line for frontend in frontends for line in frontend.all("bind")):
         _bound(draft, line, purpose)
-        draft.change(line.at, f'a free port on 127.0.0.1, unless ports: {{"haproxy{purpose}": …}} names one')
+        draft.change(
+            line.at,
+            f'the lab uses a free port on 127.0.0.1, unless you set ports: {{"haproxy{purpose}": PORT}}',
+        )
     at = backend.check.at if backend.check else backend.at
-    kind = backend.check.words[1] if backend.check else "a plain connection"
+    kind = backend.check.words[1] if backend.check else "a plain TCP check"
     is_patroni = backend.asks_patroni and not backend.is_inverted
     is_checked = any({"check", "track"} & server.options.keys() for server in backend.servers)
     if is_checked and is_patroni and backend.endpoint in (*WRITE_PATHS, *READ_PATHS):
         draft.take(at, ("haproxy", backend.role), backend.path)
     elif is_checked and is_patroni and not backend.endpoint and backend.role == WRITE:
-        draft.accept(at, "Patroni answers / as it does /primary")
+        draft.accept(at, "Patroni treats / the same as /primary")
     else:
-        draft.change(at, "the lab's HAProxy asks for each node's role over HTTP")
+        draft.change(at, "the lab's HAProxy checks each node's role over HTTP")
         if backend.role != WRITE:
             return
         if not is_checked:
             draft.warn(
                 at,
-                "the servers that take writes have no health check, but the lab's HAProxy follows the primary",
+                "this write backend has no health check, but the lab's HAProxy always routes writes to the primary",
             )
         elif backend.path is None or (backend.asks_patroni and backend.endpoint not in READ_PATHS):
             draft.warn(
                 at,
-                f"{backend.path or kind} may not tell a primary from a standby, "
-                "but the lab's HAProxy sends writes to the primary only",
+                f"{backend.path or kind} may not distinguish a primary from a standby, but the lab's HAProxy sends "
+                "writes only to the primary",
             )
         else:
-            draft.warn(
-                at, "the lab replaces the program that answers this check with its own check of the role"
-            )
+            draft.warn(at, "the lab replaces this health check service with its own role check")
 
 
 def _bound(draft: Draft, line: Line, purpose: str) -> None:
@@ -347,19 +358,21 @@ def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence
         if chosen.setdefault(name, value) == value:
             draft.take(at, ("haproxy", name), value)
         elif name != "balance":
-            draft.warn(at, f"all of the lab's servers get {name} {shown(chosen[name])}, not {shown(value)}")
+            draft.warn(at, f"all servers in the lab use {name} {shown(chosen[name])}, not {shown(value)}")
     for name, value, at in rest:
         if chosen.get(name) == value:
             draft.accept(at, f"haproxy.{name}: {shown(value)}")
         else:
-            draft.leave_out(at, f"{name} {shown(value)}: the lab's read port has the write port's settings")
+            draft.leave_out(
+                at, f"{name} {shown(value)}: the lab's read port uses the same settings as its write port"
+            )
     effective = {**_DEFAULTS, **chosen}
     for name, value in {**_DEFAULTS, **{name: effective[other] for name, other in _FOLLOWS.items()}}.items():
         draft.default(("haproxy", name), value, "HAProxy's default")
     for server in (server for backend in backends for server in backend.servers):
         for option, (text, at) in server.options.items():
             if option not in (*_SERVER_OPTIONS, "check", "port", "addr"):
-                draft.leave_out(at, f"{shown(f'{option} {text}')}: not a setting of the lab's HAProxy")
+                draft.leave_out(at, f"{shown(f'{option} {text}')}: not supported by the lab's HAProxy")
 
 
 def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence[Section]) -> None:
@@ -379,8 +392,12 @@ def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence
                     line.at, f"part of {section.kind} {section.name}, which the lab does not have"
                 )
             elif word in ("tcp-check", "http-check"):
-                draft.accept(line.at, "the lab's check: 200, or the node is down")
+                draft.accept(
+                    line.at, "the lab's health check marks a node as down unless it returns HTTP 200"
+                )
             elif line.words == ["mode", "tcp"] or word == "default_backend":
-                draft.accept(line.at, "the same in the lab")
+                draft.accept(line.at, "the lab uses the same setting")
             else:
-                draft.leave_out(line.at, _LEFT_OUT.get(word, "it does not apply to the lab's HAProxy"))
+                draft.leave_out(
+                    line.at, _LEFT_OUT.get(word, "this setting does not apply to the lab's HAProxy")
+                )

@@ -131,7 +131,10 @@ class Section:
                 defaults |= _options(line, 1)
             elif line.words[0] == "server":
                 if len(line.words) < 3:
-                    raise line.at.error("names no address", hint="server NAME ADDRESS:PORT [check …]")
+                    raise line.at.error(
+                        "the server line has no address",
+                        hint="use the form `server NAME ADDRESS:PORT [check ...]`",
+                    )
                 host, port = host_and_port(re.sub(r"^\w+@", "", line.words[2]))
                 servers.append(Server(line.at, line.words[1], host, port, defaults | _options(line, 3)))
             elif line.words[0] == "server-template":
@@ -229,7 +232,10 @@ def _slots(line: Line, defaults: Mapping[str, tuple[str, At]]) -> list[Server]:
     """Return a server for each slot of a ``server-template``."""
     count = re.fullmatch(r"(?:([0-9]{1,6})-)?([0-9]{1,6})", "".join(line.words[2:3]))
     if count is None or len(line.words) < 4:
-        raise line.at.error("is incomplete", hint="server-template PREFIX NUMBER NAME:PORT [check …]")
+        raise line.at.error(
+            "the server-template line is incomplete",
+            hint="use the form `server-template PREFIX NUMBER NAME:PORT [check ...]`",
+        )
     numbers = range(int(count[1] or 1), int(count[2]) + 1)[:TEMPLATE_SLOTS_MAX]
     (host, port), options = host_and_port(line.words[3]), {**defaults, **_options(line, 4)}
     return [Server(line.at, f"{line.words[1]}{slot}", f"{host}#{slot}", port, options) for slot in numbers]
@@ -250,10 +256,11 @@ def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Secti
             continue
         at = At(source.file, number, " ".join(words[:2]))
         if any(word.startswith(("{{", "{%")) for word in words):
-            raise at.error("is an unfilled template", hint="import the rendered file")
+            raise at.error("this line is an unrendered template", hint="import the rendered file")
         if words[0] in (".if", ".elif", ".else"):
             raise at.error(
-                "depends on HAProxy's environment", hint="import a copy with the branch that applies"
+                "conditional blocks are not supported, because they depend on HAProxy's environment",
+                hint="import a copy that contains only the branch that applies",
             )
         if words[0] in _OLD_TIMEOUTS:
             words[:1] = ["timeout", _OLD_TIMEOUTS[words[0]]]
@@ -262,7 +269,10 @@ def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Secti
             name = "" if words[1:2] == ["from"] else "".join(words[1:2])
             sections.append(Section(words[0], name, at, inherited=_inherited(words, [*earlier, *sections])))
         elif not sections:
-            raise at.error("stands before any section", hint="a file begins with global, defaults or a proxy")
+            raise at.error(
+                "this line is outside any section",
+                hint="start the file with a global, defaults, listen, frontend or backend section",
+            )
         else:
             sections[-1].lines.append(Line(at, words))
     return sections

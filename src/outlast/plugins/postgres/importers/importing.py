@@ -142,7 +142,9 @@ def _read_cluster(
     draft = _read([source for source in sources if source not in others], machine, format_, options)
     draft.selected = True
     for name, at in others.values():
-        draft.leave_out(At(at.file, at.line, ""), f"the whole file: it describes the cluster {name}")
+        draft.leave_out(
+            At(at.file, at.line, ""), f"the entire file is skipped, because it describes the cluster {name}"
+        )
     return draft
 
 
@@ -190,14 +192,19 @@ def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[tuple[s
     """Warn where the lab runs another manager, version or timing than the user may expect."""
     spec = result.spec
     if result.fact(Fact.MANAGER).evidence.basis is Basis.UNKNOWN:
-        draft.warn(None, f"the manager is unknown, so the lab runs {spec.system}; --system chooses another")
+        draft.warn(
+            None,
+            f"the cluster manager is unknown, so the lab runs {spec.system}; use --system to choose another",
+        )
     stated, at = draft.settings.get(("production_version",), (None, None))
     if stated is not None and str(stated).partition(".")[0] != str(spec.version):
-        draft.warn(at, f"the lab does not run your PostgreSQL {stated}")
+        draft.warn(at, f"the lab does not run your PostgreSQL version ({stated})")
     unfilled = [item.at for item in draft.evidence.get(Fact.VERSION, []) if item.reason == UNFILLED_VERSION]
     if unfilled and (version := result.fact(Fact.VERSION)).evidence.basis is Basis.UNKNOWN:
-        text = f"the version is an unfilled template, so the lab runs {version.value}; add --set version=N"
+        text = f"the version is an unrendered template, so the lab runs {version.value}; add --set version=N"
         draft.warn(unfilled[0], text)
     pinned = [dotted(path) for path in timing if path in draft.settings or path in draft.defaults]
     if pinned and (option := setting_option(draft, ("profile",))):
-        draft.warn(option, f"does not change {', '.join(pinned)}; --set those keys too")
+        draft.warn(
+            option, f"this option does not change {', '.join(pinned)}; override those keys with --set too"
+        )

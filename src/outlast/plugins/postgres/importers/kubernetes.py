@@ -13,6 +13,7 @@ from outlast.config.cluster import NODES_MAX
 from outlast.config.document import Document, kind_of
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source
+from outlast.history.wording import plural
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import (
@@ -23,7 +24,7 @@ from outlast.plugins.postgres.importers.postgres import (
 )
 from outlast.plugins.postgres.importers.walk import Walk, switch
 
-KUBERNETES_ONLY: Final = "for Kubernetes only"
+KUBERNETES_ONLY: Final = "applies only to Kubernetes"
 
 _KIND: Final = re.compile(r"^kind:\s*[\"']?(\w+)", re.MULTILINE)
 _TAG_VERSION: Final = re.compile(r"(?:^|.*\bpg)([1-3]\d(?:\.\d{1,2})?)(?!\d)")
@@ -86,7 +87,7 @@ def whole_number(walk: Walk, *path: str | int, least: int = 0) -> int | None:
     if value is None or value == "":
         return None
     if not re.fullmatch(r"[0-9]{1,12}", str(value)) or int(str(value)) < least:
-        raise walk.at(*path).error(f"must be a whole number from {least}, got {kind_of(value)}")
+        raise walk.at(*path).error(f"must be an integer of at least {least}, got {kind_of(value)}")
     return int(str(value))
 
 
@@ -103,7 +104,8 @@ def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) 
     if not 1 <= count <= NODES_MAX:
         if draft.options.nodes is None:
             raise at.error(
-                f"must be a number of nodes from 1 to {NODES_MAX}, got {count}", hint="--nodes sets another"
+                f"the node count must be from 1 to {NODES_MAX}, got {count}",
+                hint="use --nodes to set a different node count",
             )
         count = draft.options.nodes
     if count == 1:
@@ -111,8 +113,8 @@ def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) 
     known = [node for node in draft.nodes if node.at.key == at.key]
     if known and len(known) != count and draft.options.nodes is None:
         raise at.error(
-            f"has {count} nodes, but {known[0].at.file} has {len(known)}",
-            hint="import the merged file, or settle it with --nodes",
+            f"this file has {plural(count, 'node')}, but {known[0].at.file} has {len(known)}",
+            hint="import the merged file, or set the node count with --nodes",
         )
     for number in range(first, first + count):
         draft.node(f"{cluster_name(prefix) or 'pg'}-{number}", "", None, at)
@@ -125,7 +127,7 @@ def take_tag(draft: Draft, at: At, tag: str) -> None:
     take_version(draft, match[1] if match else None, at)
     if match is None:
         note_unfilled_version(draft, tag, at)
-        draft.unknown(Fact.VERSION, "the image's tag names none", at)
+        draft.unknown(Fact.VERSION, "the image tag contains no version", at)
 
 
 def take_owner(draft: Draft, at: At, user: str) -> None:
@@ -133,13 +135,16 @@ def take_owner(draft: Draft, at: At, user: str) -> None:
     if reason := why_no_user(draft, user):
         draft.leave_out(at, reason)
     else:
-        draft.take(at, ("user",), user, why="with a generated password and an application's rights")
+        draft.take(
+            at, ("user",), user, why="created with a generated password and ordinary application privileges"
+        )
 
 
 def warn_of_replica(draft: Draft, at: At) -> None:
     """Warn that a cluster follows another, which the lab does not have."""
     draft.warn(
-        at, "this is a read-only replica of another cluster; the lab runs it as promoted, and takes writes"
+        at,
+        "this cluster is a read-only replica of another cluster, but the lab runs it as a writable cluster",
     )
 
 

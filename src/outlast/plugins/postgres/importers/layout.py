@@ -31,8 +31,8 @@ def lay_out(draft: DraftState, files: Sequence[str], nodes: int | None) -> Docum
     """Return the cluster as a document in which each value keeps its place in the user's files."""
     if draft.without_servers is not None and not draft.nodes:
         raise draft.without_servers.error(
-            "no container looks like a PostgreSQL server, by its image, build, command or name",
-            hint="name the configurations of the servers too: patroni.yml, haproxy.cfg, pgpool.conf",
+            "no container appears to be a PostgreSQL server, based on its image, build, command or name",
+            hint="also specify the servers' configuration files, such as patroni.yml, haproxy.cfg or pgpool.conf",
         )
     if nodes is not None:
         _remove_nodes(draft, nodes)
@@ -70,7 +70,7 @@ def _remove_nodes(draft: DraftState, wanted: int) -> None:
     """Remove the last nodes until the wanted number is left. The primary stays."""
     for node in sorted(draft.nodes, key=lambda node: node.role != "primary")[wanted:]:
         draft.nodes.remove(node)
-        draft.leave_out(node.at, f"the node {node.name}: --nodes {wanted}")
+        draft.leave_out(node.at, f"the node {node.name} is removed because of --nodes {wanted}")
         _drop_ports(draft, node.name)
 
 
@@ -81,7 +81,7 @@ def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
     elif described < 2:
         standbys, _ = draft.settings.get(("sync_standbys",), (1, None))
         wanted = max(NODES_DEFAULT, standbys + 1 if isinstance(standbys, int) else 0)
-        reason = "one server has nothing to fail over to" if described else "the files name no server"
+        reason = "a single server cannot fail over" if described else "the files list no servers"
     while len(draft.nodes) < (wanted or 0):
         at = draft.nodes[0].at if draft.nodes else fallback
         draft.nodes.append(DraftNode(draft.free_name("", at), at))
@@ -100,9 +100,9 @@ def _drop_foreign_services(draft: DraftState) -> None:
     for name, (kind, at) in list(draft.services.items()):
         owners = _owners("services", kind)
         if owners and draft.system not in owners:
-            text = f"the lab has no {kind} {name}: only the system {owners[0]} runs one"
+            text = f"the lab omits the {kind} {name}, which only {owners[0]} uses"
             draft.change(at, text)
-            draft.warn(at, f"{text}; --system {owners[0]} tests it instead of {draft.system}")
+            draft.warn(at, f"{text}; use --system {owners[0]} to test it instead of {draft.system}")
             del draft.services[name]
             _drop_ports(draft, name)
 
@@ -113,7 +113,7 @@ def _drop_foreign_sections(draft: DraftState) -> None:
         owners = _owners("sections", key) if key in SECTIONS and not SECTIONS[key].is_shared else []
         if not owners or draft.system in owners:
             continue
-        why = f"the settings of {key} are left out, because the lab runs {draft.system}"
+        why = f"the {key} settings are skipped, because the lab runs {draft.system}"
         if at := next((at for path, (_, at) in draft.settings.items() if path[0] == key), None):
             draft.warn(at, why)
         for path in [path for path in (*draft.settings, *draft.defaults) if path[0] == key]:
@@ -124,7 +124,9 @@ def _drop_foreign_tags(draft: DraftState) -> None:
     """Leave out the node tags of a manager that ``--system`` replaces."""
     for node in draft.nodes if draft.replaced_system else ():
         if in_use := [name for name, value in node.tags.items() if value is not False]:
-            draft.warn(node.at, f"{draft.system} lacks the tags of {node.name}: {', '.join(in_use)}")
+            draft.warn(
+                node.at, f"{draft.system} does not support these tags of {node.name}: {', '.join(in_use)}"
+            )
         node.tags.clear()
 
 
@@ -147,7 +149,7 @@ def _add_haproxy(draft: DraftState) -> None:
     if "pgbouncer" in kinds and not {"haproxy", *traits_of(draft.system).routes} & set(kinds):
         at = kinds["pgbouncer"]
         draft.service("haproxy", "haproxy", at)
-        draft.change(at, "an HAProxy is added, through which PgBouncer reaches the primary")
+        draft.change(at, "HAProxy is added, so that PgBouncer can reach the primary")
 
 
 def _drop_own_rules(draft: DraftState, subnet: str) -> None:
@@ -196,7 +198,9 @@ def _dcs(draft: DraftState, *, placed: bool) -> JsonValue:
     count = len(draft.dcs) or 1
     if count % 2 == 0:
         at = next(iter(draft.dcs.values()))
-        draft.change(at, f"{count} members of etcd become {count - 1}, which survive as many failures")
+        draft.change(
+            at, f"the {count} etcd members are reduced to {count - 1}, with the same fault tolerance"
+        )
         count -= 1
     node_hosts = {host for node in draft.nodes for host in node.hosts}
     hosts = [host.rsplit(":", 1)[0] for host in draft.dcs][:count]
@@ -227,7 +231,7 @@ def _network(draft: DraftState) -> str | None:
             return str(network)
     draft.change(
         draft.nodes[0].at,
-        "the lab assigns addresses: these are in several networks, or one is reserved for the lab",
+        "the lab assigns new addresses, because these span several networks or include a reserved address",
     )
     return None
 

@@ -25,14 +25,14 @@ def normalised(options: ImportOptions) -> ImportOptions:
         elif override.path == ("nodes",):
             _check_agrees(override, options.nodes)
             if type(override.value) is not int or override.value < 1:
-                raise ConfigError("must be a number of nodes", file=override.place.file)
+                raise ConfigError("the node count must be a positive integer", file=override.place.file)
             options = replace(options, nodes=override.value)
         else:
             settings.append(override.text)
     if options.system is not None and not traits_of(options.system).has_servers:
         managers = [name for name in Registry("systems") if traits_of(name).has_servers]
         raise ConfigError(
-            "is not a manager of PostgreSQL servers",
+            "not a PostgreSQL cluster manager",
             file=f"--system {options.system}",
             hint=did_you_mean(options.system, managers),
         )
@@ -41,7 +41,7 @@ def normalised(options: ImportOptions) -> ImportOptions:
 
 def _check_agrees(override: Override, stated: str | int | None) -> None:
     if stated not in (None, override.value):
-        raise ConfigError(f"contradicts --{override.path[0]} {stated}", file=override.place.file)
+        raise ConfigError(f"conflicts with --{override.path[0]} {stated}", file=override.place.file)
 
 
 def setting_option(draft: Draft, path: Path) -> At | None:
@@ -71,6 +71,6 @@ def withdraw_overridden(draft: Draft) -> None:
             draft.selected = True
         for path in list(draft.settings):
             if any(path[: len(replaced)] == replaced for replaced in paths):
-                draft.retract(path, f"{at.file} overrides it")
+                draft.retract(path, f"overridden by {at.file}")
         if override.path == ("version",) and type(override.value) is int:  # parameters are checked against it
             draft.take(at, override.path, override.value, precedence=Precedence.OPTION)

@@ -81,7 +81,7 @@ class PgbouncerImporter:
         )
         for line in lines:
             if line.section not in _SECTIONS:
-                draft.leave_out(line.at, f"a lab's PgBouncer has no [{line.section}]")
+                draft.leave_out(line.at, f"the lab's PgBouncer does not support the [{line.section}] section")
         for line in settings.values():
             _setting(draft, line)
         database = _database(draft, databases)
@@ -118,11 +118,11 @@ def _database(draft: Draft, lines: Mapping[str, Assignment]) -> Assignment | Non
     chosen = lines.get(next(iter(fitting or (["*"] if "*" in lines else lines)), ""))
     for entry, line in lines.items():
         if entry == "*":
-            draft.accept(line.at, "every database, on the primary")
+            draft.accept(line.at, "all databases are routed to the primary")
         elif line is chosen and fitting:
-            draft.take(line.at, ("database",), names[entry], why="it leads to the lab's HAProxy")
+            draft.take(line.at, ("database",), names[entry], why="routed through the lab's HAProxy")
         else:
-            draft.leave_out(line.at, "a lab has one database for the application, and every lab has postgres")
+            draft.leave_out(line.at, "a lab has only one application database, in addition to postgres")
     return chosen
 
 
@@ -137,7 +137,7 @@ def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignm
     mode = draft.settings.get(("pgbouncer", "pool_mode"), (_DEFAULTS["pool_mode"],))[0]
     for line in users.values():
         if line is not user:
-            draft.leave_out(line.at, "a lab has one user")
+            draft.leave_out(line.at, "a lab has only one application user")
             if (own := connection_options(line.value).get("pool_mode", mode)) != mode:
                 draft.warn(line.at, f"this user has pool_mode {shown(own)}, but the lab's user has {mode}")
 
@@ -145,15 +145,17 @@ def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignm
 def _setting(draft: Draft, line: Assignment) -> None:
     name = line.name
     if name in _OURS or name in _FILES:
-        draft.leave_out(line.at, "the lab decides where its PgBouncer listens and writes")
+        draft.leave_out(line.at, "Outlast manages PgBouncer's listen address and file locations")
     elif name in _AUTH or name in _USERS or is_secret(name):
         draft.leave_out(line.at, "the lab has its own roles and passwords")
     elif "_tls_" in name:
-        draft.leave_out(line.at, "the lab does not have your certificates; tls=on generates some")
+        draft.leave_out(
+            line.at, "your certificates are not imported; set tls=on to generate test certificates"
+        )
     elif line.value == "":
-        draft.leave_out(line.at, "it is empty")
+        draft.leave_out(line.at, "the value is empty")
     elif name == "ignore_startup_parameters" and "options" not in re.split(r"[,\s]+", line.value):
-        why = "with options added, which Outlast's clients send"
+        why = "`options` is added, because Outlast's clients send that parameter"
         draft.take(line.at, ("pgbouncer", name), f"{line.value},options", why=why)
     else:
         draft.take(line.at, ("pgbouncer", name), line.value)

@@ -47,7 +47,10 @@ def check_templates(draft: Draft, sources: Sequence[Source]) -> None:
         if lines:
             others = ", ".join(map(str, lines[1:_LINES_SHOWN])) + (", …" if lines[_LINES_SHOWN:] else "")
             also = f" (also on line {others})" if others else ""
-            text = f"has an unfilled template{also}, so the lab may differ; import the rendered file"
+            text = (
+                f"this line has an unrendered template{also}, so the lab may differ from your cluster; import the "
+                "rendered file"
+            )
             draft.warn(At(source.file, lines[0], ""), text)
 
 

@@ -19,10 +19,10 @@ from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 BUFFERS_MAX_MB: Final = 512
 """shared_buffers of each server: all servers of a lab share one machine."""
 
-UNFILLED_VERSION: Final = "it is in an unfilled template"
-_OURS: Final = "the lab decides where its servers listen and where their files are"
-_MANAGED: Final = "the cluster manager sets it"
-_TLS: Final = "the lab does not have your certificates; tls=on generates some"
+UNFILLED_VERSION: Final = "the version is an unrendered template"
+_OURS: Final = "Outlast manages the servers' listen addresses and file locations"
+_MANAGED: Final = "the cluster manager sets this parameter"
+_TLS: Final = "your certificates are not imported; set tls=on to generate test certificates"
 _LEFT: Final[Mapping[str, str]] = {
     **dict.fromkeys(
         (
@@ -47,11 +47,11 @@ _LEFT: Final[Mapping[str, str]] = {
     ),
     **dict.fromkeys(
         ("restore_command", "archive_cleanup_command", "recovery_end_command"),
-        "its program is not in the lab; backup=on adds an archive",
+        "this command is not available in the lab; set backup=on to add a WAL archive",
     ),
 }
 _TRIVIAL_COMMAND: Final = re.compile(r"\s*(cd \.|:|true|/bin/true|/usr/bin/true|exit 0)\s*")
-_UNFILLED: Final = "a template that only Ansible can fill in"
+_UNFILLED: Final = "the value is a template that only Ansible can render"
 _FOR_THE_MACHINE: Final = re.compile(
     r"\w+_(buffers|mem|cost|workers\w*|director(y|ies))|effective_\w+|max_worker_processes|log_\w+"
 )
@@ -78,12 +78,14 @@ def take_parameters(
         if isinstance(value, list):
             value = ",".join(map(str, value))
         if value is None or isinstance(value, dict):
-            draft.leave_out(at, "it is empty")
+            draft.leave_out(at, "the value is empty")
         elif reason := _why_not(name, value, archives_nowhere):
             draft.leave_out(at, reason)
             if reason == _UNFILLED:
                 draft.warn(
-                    at, f"{name} is an unfilled template, so the lab may differ; import the rendered file"
+                    at,
+                    f"{name} is an unrendered template, so the lab may differ from your cluster; import the "
+                    "rendered file",
                 )
         elif name == "fsync":
             draft.take(at, ("fsync",), switch(value) not in (False, "0"), precedence=precedence)
@@ -97,7 +99,8 @@ def warn_of_one_server(draft: Draft, at: At) -> None:
     """Warn that the lab has standbys which the user's cluster lacks."""
     if draft.options.nodes is None:
         draft.warn(
-            at, "your cluster has one server and cannot fail over; the lab adds standbys unless --nodes 1"
+            at,
+            "your cluster has one server and cannot fail over; the lab adds standbys unless you pass --nodes 1",
         )
 
 
@@ -112,29 +115,34 @@ def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
     if name in ("archive_mode", "archive_command", "archive_library") and not archives_nowhere:
         if name == "archive_mode" and switch(value) is False:
             return ""
-        return "its archive is not in the lab; backup=on adds one"
+        return "your WAL archive is not available in the lab; set backup=on to add one"
     if is_secret(name) and name != "password_encryption":
-        return "a password: the lab generates its own"
+        return "passwords are not imported; the lab generates its own"
     if "{{" in str(value):
-        return "Ansible computes it for each machine" if _FOR_THE_MACHINE.fullmatch(name) else _UNFILLED
+        return (
+            "Ansible computes this value for each machine" if _FOR_THE_MACHINE.fullmatch(name) else _UNFILLED
+        )
     if name == "log_directory" and str(value).startswith("/"):
-        return "an absolute path, where the lab's servers may not write"
+        return "the lab's servers cannot write to an absolute path"
     if name == "log_destination" and str(value) != "stderr":
         return "the lab reads the log from stderr"
     if name.startswith("lc_"):
-        return "the lab's databases have the locale C"
+        return "the lab's databases use the C locale"
     return ""
 
 
 def _fitting(name: str, value: str | int | float | bool) -> tuple[JsonValue, str]:
     """Return the value a lab's server gets, and why where it is another."""
     if name == "wal_keep_segments" and str(value).isdecimal():
-        return f"{int(value) * 16}MB", f"PostgreSQL 13 made it of wal_keep_segments {value}, 16 MB each"
+        return (
+            f"{int(value) * 16}MB",
+            f"converted from wal_keep_segments {value} (16 MB per segment), which PostgreSQL 13 removed",
+        )
     if name == "huge_pages" and switch(value) is True:
-        return "try", "a server without huge pages would not start"
+        return "try", "the server would not start on a machine without huge pages"
     size = _SIZE.fullmatch(str(value)) if name == "shared_buffers" else None
     if size is not None and int(size[1]) * _MB[size[2]] > BUFFERS_MAX_MB:
-        return f"{BUFFERS_MAX_MB}MB", f"instead of {shown(value)}: all nodes share this machine"
+        return f"{BUFFERS_MAX_MB}MB", f"reduced from {shown(value)}, because all nodes share this machine"
     return value, ""
 
 
@@ -148,7 +156,7 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
         if not text or text in kept:
             continue
         if text in known:
-            draft.accept(at, "as the other nodes have it")
+            draft.accept(at, "this rule was already imported")
             kept.append(text)
             continue
         fields = text.split(" ")
@@ -158,7 +166,7 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
         if replicator not in (REPLICATOR, SUPERUSER) and fields[2:3] == [replicator]:
             fields[2] = REPLICATOR
             text = " ".join(fields)
-            draft.change(at, f"{text}; the lab's role for replication is {REPLICATOR}")
+            draft.change(at, f"{text}; the lab's replication role is {REPLICATOR}")
         else:
             draft.accept(at, f"postgresql.pg_hba: {shown(text)}")
         kept.append(text)
@@ -172,7 +180,7 @@ def _why_no_hba(fields: list[str]) -> str:
     """Return why a pg_hba line has no place in a lab, "" when it has."""
     kind = fields[0]
     if any("{{" in word for word in fields):
-        return "a template that only Ansible can fill in"
+        return "the rule is a template that only Ansible can render"
     if kind.startswith("include") or kind not in (
         "local",
         "host",
@@ -181,26 +189,28 @@ def _why_no_hba(fields: list[str]) -> str:
         "hostgssenc",
         "hostnogssenc",
     ):
-        return "it refers to another file"
+        return "the rule refers to another file"
     if kind in ("hostssl", "hostgssenc"):
-        return "without TLS it matches nobody; tls=on turns TLS on, and the lab's own rules allow it"
+        return (
+            "the rule matches no connections without TLS; set tls=on to enable TLS with the lab's own rules"
+        )
     place = 3 if kind == "local" else 4
     if kind != "local" and re.fullmatch(r"[0-9.]+", "".join(fields[4:5])) and "/" not in fields[3]:
         place = 5  # an address and its mask
     method = "".join(fields[place : place + 1])
     if method not in _METHODS:
-        return f"it would keep out the lab's own roles, which log in with passwords ({method or 'no method'})"
+        return f"the rule's method ({method or 'none'}) would lock out the lab's roles, which use passwords"
     return ""
 
 
 def why_no_user(draft: Draft, name: str) -> str:
     """Return why a role cannot be the application's in the lab, "" when it can."""
     if not re.fullmatch(r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?", name):
-        return "a role in a lab has a name of letters, digits, - and _"
+        return "role names in a lab may contain only letters, digits, - and _"
     if name in (SUPERUSER, REPLICATOR, "public", "none") or name.startswith("pg_"):
-        return "every lab has that role"
+        return "this role name is reserved"
     if ("user",) in draft.settings and draft.settings["user",][0] != name:
-        return f"a lab has one role for the application, {draft.settings['user',][0]}"
+        return f"a lab has only one application role, {draft.settings['user',][0]}"
     return ""
 
 
@@ -220,17 +230,20 @@ def note_unfilled_version(draft: Draft, text: str, at: At) -> None:
 def take_version(draft: Draft, number: int | str | None, at: At) -> None:
     """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
     if number is None:
-        draft.leave_out(at, "it names no version; the lab runs the newest PostgreSQL on this machine")
+        draft.leave_out(at, "the value contains no version, so the lab runs the newest installed PostgreSQL")
         return
     exact, major = str(number), int(str(number).partition(".")[0])
     known = draft.settings.get(("production_version",))
     if known is None or known[0] == str(major):  # 17.4 says more than 17
         draft.settings["production_version",] = (exact, at)
     if major < OLDEST_MAJOR:
-        why = f"labs run PostgreSQL {OLDEST_MAJOR} and newer; verdicts will warn that {exact} did not run"
+        why = (
+            f"labs require PostgreSQL {OLDEST_MAJOR} or newer; results will include a warning that {exact} was not "
+            "tested"
+        )
         draft.take(at, ("version",), nearest_major(draft, major), why=why, precedence=Precedence.WEAK)
     elif draft.machine.major(major) is None:
-        fetch = f"not on this machine yet, outlast install postgresql {major} fetches it"
+        fetch = f"not installed yet, so run `outlast install postgresql {major}`"
         draft.take(at, ("version",), major, f"version: {major}; {fetch}")
     else:
         draft.take(at, ("version",), major)

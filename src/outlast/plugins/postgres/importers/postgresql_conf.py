@@ -19,7 +19,7 @@ from outlast.plugins.postgres.importers.postgres import take_parameters, take_ve
 from outlast.plugins.postgres.importers.synchronous import parse_standby_names, take_standby_names
 
 AUTO_CONF: Final = "postgresql.auto.conf"
-IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which is not among the files"
+IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which was not imported"
 _NAMES: Final = "synchronous_standby_names"
 _TYPICAL: Final = re.compile(
     r"^[ \t]*(wal_level|max_wal_senders|shared_buffers|hot_standby|primary_conninfo|max_connections|standby_mode"
@@ -50,7 +50,7 @@ class PostgresqlImporter:
         """Take the settings, and the manager and nodes that they imply if no other file names any."""
         lines = _server_lines(draft, _with_siblings(source))
         if not lines:
-            draft.warn(At(source.file, None, ""), "this file sets no parameter")
+            draft.warn(At(source.file, None, ""), "this file sets no parameters")
             return
         _claim(draft, source, lines)
         if all(node.at.key.lower() in _OWN_NODE for node in draft.nodes):
@@ -150,9 +150,12 @@ def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete
     values = {name: line.value for name, line in lines.items()}
     for name, line in lines.items():
         if line.value.lower() in _NO_STANDBYS.get(name, ()):
-            reason = f"{name} = {shown(line.value)} is not applied: a lab's standbys stream and serve reads"
+            reason = (
+                f"{name} = {shown(line.value)} is not applied, because a lab's standbys must stream WAL and serve "
+                "reads"
+            )
         elif name == "recovery_min_apply_delay" and re.match(r"0*[1-9]", line.value):
-            reason = f"this standby applies WAL {shown(line.value)} late, but no standby of the lab does"
+            reason = f"this standby delays WAL replay by {shown(line.value)}, but the lab's standbys do not"
         else:
             continue
         draft.leave_out(line.at, reason)
@@ -182,10 +185,10 @@ def _take_sync(draft: Draft, line: Assignment, commit: str | None) -> None:
     mode, stated_at = draft.settings.get(("sync",), ("off", line.at))
     is_managed = draft.system == "pg_auto_failover" or (draft.system == "patroni" and mode != "off")
     if is_managed and stated_at.key.lower() != _NAMES:
-        draft.leave_out(line.at, "the cluster manager sets it")
+        draft.leave_out(line.at, "the cluster manager sets this parameter")
         return
     if not line.value.strip():
         draft.default(("sync",), "off", f"{_NAMES} is empty")
     elif mode == "off":
-        draft.retract(("sync",), f"{line.at.file}:{line.at.line} makes commits wait all the same")
+        draft.retract(("sync",), f"{line.at.file}:{line.at.line} enables synchronous replication anyway")
     take_standby_names(draft, line.at, line.value, commit)

@@ -10,6 +10,7 @@ from pydantic import JsonValue
 
 from outlast.config.cluster import ClusterSpec
 from outlast.config.importers.base import Action, At, Source, shown
+from outlast.history.wording import plural
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Basis, FactEvidence
 from outlast.plugins.postgres.importers.facts import SYNC_KEYS
@@ -32,22 +33,22 @@ def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterS
     """Warn if the cluster waits for fewer standbys than the files ask for, or gives up waiting sooner."""
     mode, count = shown(stated.get("sync", "off")), stated.get("sync_standbys", 1)
     if mode != "off" and spec.sync == "off":
-        draft.warn(None, f"the lab is asynchronous, but the files amount to sync: {mode}")
+        draft.warn(None, f"the lab uses asynchronous replication, but the files imply sync: {mode}")
     if spec.sync == "off":
         return
     is_strict = spec.sync == "strict" or (spec.sync == "quorum" and spec.sync_strict)
     if (mode == "strict" or stated.get("sync_strict") is True) and not is_strict:
-        draft.warn(None, "the files ask for strict synchronous mode, and the lab's is not strict")
+        draft.warn(None, "the files specify strict synchronous mode, but the lab does not use it")
     if isinstance(count, int) and spec.sync_standbys < count:
         draft.warn(
-            None, f"the files ask for {count} synchronous standbys, and the lab for {spec.sync_standbys}"
+            None, f"the files specify {count} synchronous standbys, but the lab uses {spec.sync_standbys}"
         )
     standbys = sum(node.role == "standby" and not node.tags.get("nosync") for node in spec.nodes)
     if standbys < spec.sync_standbys:
         draft.warn(
             None,
-            f"commits should wait for {spec.sync_standbys} of the standbys, but only {standbys} can be "
-            "synchronous; --nodes adds more",
+            f"commits should wait for {plural(spec.sync_standbys, 'standby')}, but only {standbys} can be "
+            "synchronous; use --nodes to add more",
         )
 
 
@@ -57,14 +58,14 @@ def warn_if_unseen(
     """Warn if the cluster is asynchronous only because the mode is unknown, or a line that sets it was left out."""
     if spec.sync != "off" or evidence.basis is Basis.READ:
         return
-    advice = "the lab is asynchronous; if your cluster is not, add --set sync=on"
+    advice = "the lab uses asynchronous replication; if your cluster is synchronous, add --set sync=on"
     warned = {warning.at for warning in draft.warnings}
     for note in draft.notes:
         if note.action is Action.LEFT_OUT and note.at not in warned and _turns_sync_on(note.at, sources):
-            draft.warn(note.at, f"{note.at.key} was left out, so {advice}")
+            draft.warn(note.at, f"{note.at.key} was skipped, so {advice}")
             return
     if evidence.basis is Basis.UNKNOWN:
-        draft.warn(None, f"the synchronous mode is unknown, and {advice}")
+        draft.warn(None, f"the synchronous mode is unknown, so {advice}")
 
 
 def _turns_sync_on(at: At, sources: Sequence[Source]) -> bool:

@@ -39,9 +39,9 @@ def parse_standby_names(text: str) -> StandbyNames | None:
     elif re.fullmatch(_LIST, text):
         method, count, listed = "", 1, text
     else:
-        raise ValueError("is not a list of standbys")
+        raise ValueError("is not a valid list of standbys")
     if count < 1:
-        raise ValueError("must wait for at least one standby")
+        raise ValueError("must require at least one standby")
     names = (name[1:-1].replace('""', '"') if name[0] == '"' else name for name in re.findall(_NAME, listed))
     return StandbyNames(method.lower() == "any", count, tuple(names))
 
@@ -76,10 +76,11 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
         wanted = parse_standby_names("" if value is None else str(value))
     except ValueError as error:
         raise at.error(
-            f"{shown(value)} {error}", hint="write NAME, …, FIRST N (NAME, …) or ANY N (NAME, …)"
+            f"{shown(value)} {error}",
+            hint="use the form `NAME, ...`, `FIRST N (NAME, ...)` or `ANY N (NAME, ...)`",
         ) from error
     if wanted is None:
-        draft.accept(at, "it is empty, which is PostgreSQL's default")
+        draft.accept(at, "the value is empty, which is PostgreSQL's default")
         return
     take_sync(draft, at, "quorum" if wanted.quorum else "strict", count=wanted.count, strict=True)
     primaries = {node.name for node in draft.nodes if node.role == "primary"}

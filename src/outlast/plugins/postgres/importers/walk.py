@@ -69,7 +69,7 @@ class Walk:
         """Return the text at a path, "" where there is none. Raises ConfigError for a mapping or a list."""
         value = self.get(*path)
         if isinstance(value, dict | list):
-            raise self.at(*path).error(f"must be text, got {kind_of(value)}")
+            raise self.at(*path).error(f"must be a string, got {kind_of(value)}")
         return "" if value is None else str(value)
 
     def leave_out(self, why: str, *path: str | int) -> None:
@@ -84,7 +84,7 @@ class Walk:
             secret = any(is_secret(str(part)) for part in leaf)
             self.draft.leave_out(
                 self.at(*leaf),
-                "a password or key: the lab generates its own; outlast credentials shows them"
+                "passwords and keys are not imported; run `outlast credentials` to see the generated ones"
                 if secret
                 else why,
             )

@@ -12,8 +12,8 @@ from outlast.systems.registry import system
 
 USERLIST: Final = "/etc/pgbouncer/userlist.txt"
 _NO_HEALTH_CHECK: Final = (
-    "# The nodes are asked at ports of 127.0.0.1, where a lab has a program that tells a primary from a standby:\n"
-    "# put one of yours there.\n"
+    "# The health checks below use ports on 127.0.0.1, where an Outlast lab runs a service that reports each node's "
+    "role.\n# Replace them with your own health check endpoints.\n"
 )
 
 
@@ -29,5 +29,5 @@ def haproxy_files(spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> 
 def pgbouncer_files(spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> dict[str, str]:
     """Return pgbouncer.ini. PgBouncer has no endpoint for Prometheus."""
     return {
-        "pgbouncer.ini": f"; Passwords of the users: {USERLIST}.\n{pgbouncer_config(spec, service, USERLIST)}"
+        "pgbouncer.ini": f"; User passwords are read from {USERLIST}.\n{pgbouncer_config(spec, service, USERLIST)}"
     }

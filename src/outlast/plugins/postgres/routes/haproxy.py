@@ -68,7 +68,7 @@ class HaproxyRoute:
         delay_s = rise_s(HAPROXY_SECTION.of(spec))
         if delay_s <= COVERED_DELAY_S:
             return None
-        return OutageModel(delay_s, f"{delay_s:g} s for HAProxy's checks")
+        return OutageModel(delay_s, f"{delay_s:g} s for HAProxy's health checks")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the route over the write port and the one over the read port."""
@@ -107,7 +107,7 @@ class HaproxyService(Service):
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs the program, and PostgreSQL servers to lead to."""
         if not spec.traits.has_servers:
-            return f"{spec.system} has no PostgreSQL servers to lead to"
+            return f"{spec.system} has no PostgreSQL servers to route connections to"
         return missing("haproxy", image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
@@ -144,7 +144,9 @@ class HaproxyService(Service):
         host = cluster.lab.hosts[service.name]
         try:
             await wait_for(
-                lambda: _unchecked(cluster, service, nodes), START_TIMEOUT_S, f"{service.name} to serve"
+                lambda: _unchecked(cluster, service, nodes),
+                START_TIMEOUT_S,
+                f"{service.name} to become ready",
             )
         except ClusterError as error:
             log_end = last_lines(host.folder / self.logs["haproxy"])
@@ -208,7 +210,7 @@ def _objection(haproxy: str, text: str) -> str | None:
     if done.returncode == 0:
         return None
     said = [line.split(" : ", 1)[-1] for line in done.stderr.splitlines() if "[ALERT]" in line]
-    return f"HAProxy refuses haproxy: {'; '.join(said[:2]) or done.stderr.strip()}"
+    return f"HAProxy rejected the haproxy settings: {'; '.join(said[:2]) or done.stderr.strip()}"
 
 
 def config_text(
@@ -317,8 +319,8 @@ async def _unchecked(cluster: Cluster, service: ServiceSpec, nodes: set[str] | N
     try:
         states = await server_states(cluster, service)
     except OSError as error:
-        return f"its statistics do not answer ({error})"
+        return f"the statistics endpoint is unreachable ({error})"
     if nodes is not None and {node for _, node in states} != nodes:
-        return "it still lists the nodes from before"
+        return "HAProxy still has the old server list"
     waiting = [f"{section}/{node}" for (section, node), (_, check) in states.items() if check in _UNKNOWN]
-    return f"{', '.join(waiting)} not checked yet" if waiting else ""
+    return f"waiting for the first health check of {', '.join(waiting)}" if waiting else ""

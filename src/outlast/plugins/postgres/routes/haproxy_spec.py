@@ -23,7 +23,7 @@ _CHECK = re.compile(r"/[A-Za-z0-9_./?&=%-]{0,199}")
 def _time(value: object) -> str:
     text = str(value) if isinstance(value, int) and not isinstance(value, bool) else value
     if not isinstance(text, str) or not _TIME.fullmatch(text):
-        raise ValueError(f"must be a time of HAProxy's, such as 500ms, 2s or 30m, got {kind_of(value)}")
+        raise ValueError(f"must be an HAProxy time value, such as 500ms, 2s or 30m, got {kind_of(value)}")
     return text
 
 
@@ -44,34 +44,41 @@ Count = Annotated[int, PlainValidator(whole(1, 1_000_000))]
 class HaproxySpec:
     """Settings of every HAProxy. The defaults are quick to see a node's new role; HAProxy's own take 6 s and more."""
 
-    maxconn: Count = Field(default=2000, description="connections at most")
-    timeout_connect: HaproxyTime = Field(default="2s", description="to connect to a server")
-    timeout_check: HaproxyTime = Field(default="1s", description="for the answer to a check")
-    timeout_queue: HaproxyTime = Field(default="2s", description="in the queue while no server has room")
-    timeout_client: HaproxyTime = Field(default="1h", description="of silence from a client")
-    timeout_server: HaproxyTime = Field(default="1h", description="of silence from a server")
+    maxconn: Count = Field(default=2000, description="maximum number of concurrent connections")
+    timeout_connect: HaproxyTime = Field(default="2s", description="timeout for connecting to a server")
+    timeout_check: HaproxyTime = Field(default="1s", description="timeout for a health check response")
+    timeout_queue: HaproxyTime = Field(
+        default="2s", description="maximum time that a connection waits in the queue for a server"
+    )
+    timeout_client: HaproxyTime = Field(default="1h", description="client inactivity timeout")
+    timeout_server: HaproxyTime = Field(default="1h", description="server inactivity timeout")
     retries: Annotated[int, PlainValidator(whole(0, 100))] = Field(
-        default=3, description="attempts more to connect to a server"
+        default=3, description="number of retries after a failed connection to a server"
     )
     balance: Literal["roundrobin", "static-rr", "leastconn", "first", "source"] = Field(
-        default="roundrobin", description="which server is next, of those that are up"
+        default="roundrobin", description="load-balancing algorithm"
     )
-    inter: HaproxyTime = Field(default="500ms", description="between two checks of a node")
-    fastinter: HaproxyTime = Field(default="200ms", description="between checks while its state changes")
-    downinter: HaproxyTime = Field(default="250ms", description="between checks while it is down")
-    fall: Count = Field(default=2, description="failed checks that make a node down")
-    rise: Count = Field(default=1, description="passed checks that make it up")
+    inter: HaproxyTime = Field(default="500ms", description="interval between health checks")
+    fastinter: HaproxyTime = Field(
+        default="200ms", description="interval between health checks while a node is changing state"
+    )
+    downinter: HaproxyTime = Field(
+        default="250ms", description="interval between health checks while a node is down"
+    )
+    fall: Count = Field(default=2, description="consecutive failed checks before a node is marked down")
+    rise: Count = Field(default=1, description="consecutive successful checks before a node is marked up")
     server_maxconn: Count | None = Field(
-        default=None, description="connections to one server at most; null: no limit"
+        default=None, description="maximum number of connections per server (null for no limit)"
     )
     shutdown_sessions: Switch = Field(
-        default=True, description="end the sessions of a node that is down (on-marked-down shutdown-sessions)"
+        default=True,
+        description="close a node's sessions when it is marked down (on-marked-down shutdown-sessions)",
     )
     write_check: CheckPath = Field(
-        default="", description="what Patroni is asked for the write port; empty: /primary"
+        default="", description="Patroni health check path for the write port (/primary if empty)"
     )
     read_check: CheckPath = Field(
-        default="", description="what Patroni is asked for the read port; empty: /replica"
+        default="", description="Patroni health check path for the read port (/replica if empty)"
     )
 
 
@@ -86,5 +93,9 @@ def rise_s(own: HaproxySpec) -> float:
 
 
 HAPROXY_SECTION: Final = ClusterSection(
-    "haproxy", HaproxySpec, "checks and times of every HAProxy", needs_servers=True, before="environment"
+    "haproxy",
+    HaproxySpec,
+    "HAProxy health checks, timeouts and connection limits",
+    needs_servers=True,
+    before="environment",
 )

@@ -94,7 +94,10 @@ class PgbouncerService(Service):
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs the program, and an HAProxy that knows the primary."""
         if not services_of(spec, "haproxy"):
-            return "it leads through HAProxy, and the cluster has none: add {name: haproxy, kind: haproxy} to services"
+            return (
+                "PgBouncer connects through HAProxy, but the cluster has none; add {name: haproxy, kind: haproxy} "
+                "to services"
+            )
         return missing("pgbouncer", image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
@@ -112,11 +115,11 @@ class PgbouncerService(Service):
             try:
                 (await cluster.lab.dial(service.address, CLIENT_PORT, LOOK_TIMEOUT_S)).close()
             except OSError:
-                return "it accepts no connection"
+                return "PgBouncer is not accepting connections"
             return ""
 
         try:
-            await wait_for(deaf, START_TIMEOUT_S, f"{service.name} to serve")
+            await wait_for(deaf, START_TIMEOUT_S, f"{service.name} to become ready")
         except ClusterError as error:
             said = last_lines(host.folder / self.logs["pgbouncer"])
             raise ClusterError(error.message + (f"\n{said}" if said else "")) from error
@@ -166,7 +169,7 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
     It has no option for that: it reads its file first of all, and this file gives it nowhere to listen.
     """
     if wired := {
-        name: "cannot be set: Outlast sets PgBouncer's address and logins"
+        name: "cannot be set: Outlast manages PgBouncer's listen address and authentication"
         for name in parameters
         if name in _WIRING
     }:
@@ -190,7 +193,7 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
             matches = [_REFUSED.search(line) for line in done.stderr.splitlines()]
             said = {(match[1] or match[2]): match[0] for match in reversed(matches) if match is not None}
             if refused := {
-                name: f"PgBouncer says: {text}" for name, text in said.items() if name in parameters
+                name: f"PgBouncer reports: {text}" for name, text in said.items() if name in parameters
             }:
                 # It stops at the first setting that it refuses.
                 return refused | refusals(

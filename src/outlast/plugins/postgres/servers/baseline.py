@@ -107,7 +107,7 @@ async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool)
     Raises ClusterError with the first difference. same_primary: whether another primary is a difference.
     """
     if cluster.spec != baseline.spec:
-        raise ClusterError("its nodes or settings were changed")
+        raise ClusterError("the cluster's nodes or settings were changed")
     primary = await _healthy_primary(cluster)
     if same_primary and primary != baseline.primary:
         raise ClusterError(f"{primary} is the primary, not {baseline.primary}")
@@ -126,9 +126,9 @@ async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool)
 async def _healthy_primary(cluster: Cluster) -> str:
     view = await cluster.view()
     if view.paused:
-        raise ClusterError("its manager is paused")
+        raise ClusterError("the cluster manager is paused")
     if not view.ready or view.primary is None or not all(node.healthy for node in view.nodes):
-        raise ClusterError(view.missing or "not every member is healthy")
+        raise ClusterError(view.missing or "some members are unhealthy")
     return view.primary
 
 
@@ -148,10 +148,10 @@ async def _rows(cluster: Cluster, node: str, query: str) -> Rows:
 async def _connected(cluster: Cluster, node: str) -> AsyncIterator[Connection]:
     """Yield a connection to the application's database. Raises ClusterError for whatever goes wrong on it."""
     if not isinstance(cluster, HasServers):
-        raise ClusterError("it has no PostgreSQL servers, so its data cannot be reset")
+        raise ClusterError("cannot reset the data: the cluster has no PostgreSQL servers")
     try:
         database, timeout_s = cluster.spec.database, scaled(QUERY_TIMEOUT_S)
         async with await cluster.connect(node, database=database, timeout_s=timeout_s) as connection:
             yield connection
     except (psycopg.Error, OSError, TimeoutError) as error:
-        raise ClusterError(f"{node} could not be read or reset: {str(error).strip()}") from error
+        raise ClusterError(f"cannot read or reset {node}: {str(error).strip()}") from error

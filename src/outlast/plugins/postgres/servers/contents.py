@@ -117,7 +117,7 @@ async def _standby_hashes(
             return hashes
         while (await server_view(connection)).lsn < goal:
             if now_ns() > deadline:
-                raise TimeoutError(f"{node} did not replay the primary's position in {scaled(timeout_s):g} s")
+                raise TimeoutError(f"{node} did not catch up with the primary within {scaled(timeout_s):g} s")
             await asyncio.sleep(POLL_S)
         return await _hashes(connection, names)
 

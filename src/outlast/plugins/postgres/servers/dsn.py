@@ -38,6 +38,6 @@ def per_host(params: Mapping[str, str]) -> list[dict[str, str]]:
     count = max(len(lists["host"]), len(lists["hostaddr"]))
     for key, values in lists.items():
         if len(values) not in (1, count):
-            raise ValueError(f"lists {len(values)} of {key} for {count} hosts")
+            raise ValueError(f"got {len(values)} {key} values for {count} hosts")
     own = [{key: values[at % len(values)] for key, values in lists.items()} for at in range(count)]
     return [{**common, **{key: value for key, value in host.items() if value}} for host in own]

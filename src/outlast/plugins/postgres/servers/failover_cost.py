@@ -61,11 +61,11 @@ def best(primary: Survey, losses: Sequence[ExpectedLoss]) -> ExpectedLoss:
     if losses:
         return losses[0]
     if REPLICATION in primary.refused:
-        why = f"the standbys are unknown: the primary refuses {REPLICATION}"
+        why = f"cannot list the standbys: the primary denies access to {REPLICATION}"
     elif primary.standbys:
-        why = "this user is not shown the standbys' positions: GRANT pg_monitor TO it"
+        why = "this user cannot see the standbys' WAL positions; grant it the pg_monitor role"
     else:
-        why = "no standby is connected: without the primary there is only what backups hold"
+        why = "no standby is connected, so losing the primary would require a restore from backup"
         why += "".join(f"; {one.name} is {CONSUMERS[one.kind]}" for one in primary.consumers)
     return ExpectedLoss(None, None, None, False, why)
 
@@ -90,25 +90,38 @@ def _safety(primary: Survey, standby: SeenStandby) -> tuple[bool, str]:
     commit = primary.settings.get("synchronous_commit", "")
     names = primary.settings.get("synchronous_standby_names", "")
     if standby.state != "streaming":
-        return False, f"it does not stream but is in state {standby.state}"
+        return False, f"the standby is not streaming (state: {standby.state})"
     if not names:
-        return False, "commits wait for no standby (synchronous_standby_names is empty)"
+        return False, "replication is asynchronous (synchronous_standby_names is empty)"
     if commit not in WAITING:
-        return False, f"commits do not wait (synchronous_commit = {commit}), though standbys are named"
+        return (
+            False,
+            f"synchronous standbys are configured, but commits do not wait for them (synchronous_commit = {commit})",
+        )
     if standby.sync not in WAITED_FOR:
-        return False, f"commits do not wait for it (it is {standby.sync}), but for another"
+        return False, f"commits wait for another standby, not this one (sync_state: {standby.sync})"
     # An archiver cannot be promoted, but its confirmation counts towards the quorum like any other.
     voters = sum(one.sync == "quorum" for one in (*primary.standbys, *primary.consumers))
     if standby.sync == "quorum" and voters > standbys_required(names):
         return (
             False,
-            f"commits wait for {standbys_required(names)} of several ({names}), and it need not be among them",
+            f"commits wait for any {standbys_required(names)} of several standbys ({names}), so this one may be "
+            "behind",
         )
     if primary.own_commit:
-        return False, f"commits wait for it, but not all: {'; '.join(primary.own_commit)}"
+        return (
+            False,
+            f"the standby is synchronous, but some roles or databases override that: {'; '.join(primary.own_commit)}",
+        )
     if commit == "remote_write":
-        return True, "commits wait until it has written them; lost if it loses its power too (remote_write)"
-    return True, f"commits wait for it (synchronous_commit = {commit}); what is missing was not acknowledged"
+        return True, (
+            "commits wait for this standby to write WAL but not to flush it (remote_write), so they can be lost if "
+            "it also loses power"
+        )
+    return (
+        True,
+        f"the standby is synchronous (synchronous_commit = {commit}), so it has every acknowledged commit",
+    )
 
 
 def standbys_required(names: str) -> int:

@@ -22,7 +22,7 @@ from outlast.systems.base import ClusterView, NodeView, Role
 
 RATE_LOOK_S: Final = 0.5
 RETAINED_BYTES_MAX: Final = 1024**3
-HIDDEN: Final = "not shown to this user"
+HIDDEN: Final = "not visible to this user"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,8 @@ async def look(dsn: str) -> ForeignCluster:
     if all(sighting.survey is None for sighting in seen):
         reasons = "; ".join(f"{sighting.place}: {sighting.error}" for sighting in seen)
         raise ClusterError(
-            f"no server answers: {reasons}", hint="passwords come from PGPASSFILE, ~/.pgpass or PGPASSWORD"
+            f"cannot connect to any server: {reasons}",
+            hint="check the connection string, and supply the password in PGPASSFILE, ~/.pgpass or PGPASSWORD",
         )
     later = await _later(seen, hosts)
     return describe(tuple(f"{host['host']}:{host['port']}" for host in hosts), seen, later)
@@ -78,7 +79,7 @@ def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Surv
     if newest is None:
         follows = {facts.upstream for _one, facts in answered if facts.upstream}
         where = ", ".join(f"{host}:{port}" for host, port in sorted(follows))
-        why = "no primary was reached" + (f"; the standbys follow {where}" if where else "")
+        why = "no primary is reachable" + (f"; the standbys replicate from {where}" if where else "")
         losses: tuple[ExpectedLoss, ...] = ()
         loss, missing = ExpectedLoss(None, None, None, False, why), why
     else:
@@ -254,21 +255,24 @@ def _remarks(
     for sighting, facts in answered:
         remarks += [f"{sighting.place}: {remark}" for remark in _of_settings(facts)]
         if not facts.sees_all:
-            remarks.append(f"{sighting.place}: this user is not shown everything: GRANT pg_monitor TO it")
+            remarks.append(
+                f"{sighting.place}: this user cannot see all statistics; grant it the pg_monitor role"
+            )
         if facts.refused:
             remarks.append(f"{sighting.place} {missing_figures(facts.refused)}")
         remarks += [
-            f"{sighting.place}: {one.name} is {CONSUMERS[one.kind]}, and cannot take over"
+            f"{sighting.place}: {one.name} is {CONSUMERS[one.kind]}, and cannot be promoted"
             for one in facts.consumers
         ]
         for slot in facts.slots:
             if slot.wal_status in ("unreserved", "lost"):
                 remarks.append(
-                    f"{sighting.place}: the slot {slot.name} is {slot.wal_status}: its standby must be copied anew"
+                    f"{sighting.place}: the slot {slot.name} has wal_status {slot.wal_status}, so its standby may "
+                    "have to be rebuilt"
                 )
             elif not slot.active and (slot.retained_bytes or 0) > RETAINED_BYTES_MAX:
-                held = f"{(slot.retained_bytes or 0) // 1024**2} MiB of WAL"
-                remarks.append(f"{sighting.place}: nobody uses the slot {slot.name}, which holds back {held}")
+                held = f"{(slot.retained_bytes or 0) // 1024**2:,} MiB of WAL"
+                remarks.append(f"{sighting.place}: the inactive slot {slot.name} is retaining {held}")
     return remarks
 
 
@@ -276,33 +280,36 @@ def _of_settings(facts: Survey) -> list[str]:
     setting = facts.settings.get
     remarks = []
     if setting("fsync") == "off":
-        remarks.append("fsync = off: a power loss can destroy the database")
+        remarks.append("fsync = off: a power loss can corrupt the database")
     if setting("full_page_writes") == "off":
         remarks.append("full_page_writes = off: a power loss can leave torn pages")
     if setting("data_checksums") == "off" and setting("wal_log_hints") == "off":
         remarks.append(
-            "neither data checksums nor wal_log_hints: pg_rewind cannot bring a former primary back"
+            "data checksums and wal_log_hints are both off, so pg_rewind cannot resynchronize a former primary"
         )
     if setting("recovery_min_apply_delay") not in (None, "0"):
         remarks.append(
-            f"recovery_min_apply_delay = {setting('recovery_min_apply_delay')}: it replays late on purpose"
+            f"recovery_min_apply_delay = {setting('recovery_min_apply_delay')}: this standby delays WAL replay on "
+            "purpose"
         )
     if setting("wal_level") == "minimal":
-        remarks.append("wal_level = minimal: nothing can be replicated")
+        remarks.append("wal_level = minimal: replication is not possible")
     idle = ", ".join(slot.name for slot in facts.slots if not slot.active)
     if setting("max_slot_wal_keep_size") == "-1" and idle and not facts.view.in_recovery:
         remarks.append(
-            f"max_slot_wal_keep_size = -1, and nobody uses {idle}: its WAL is kept until the disk is full"
+            f"max_slot_wal_keep_size = -1, so inactive slots ({idle}) retain WAL until the disk is full"
         )
     names = setting("synchronous_standby_names")
     if names and not facts.view.in_recovery and facts.sees_all and REPLICATION not in facts.refused:
         senders = (*facts.standbys, *facts.consumers)
         waited_for = [one.name for one in senders if one.sync in WAITED_FOR]
         if not waited_for:
-            remarks.append(f"commits wait for {names}, and no such standby is connected: writes hang")
+            remarks.append(
+                f"writes are blocked: no connected standby matches synchronous_standby_names ({names})"
+            )
         elif all(standby.sync in WAITED_FOR for standby in facts.standbys):
             remarks.append(
-                f"commits wait for {', '.join(waited_for)}, and no other standby could take its place"
+                f"commits wait for {', '.join(waited_for)}, and there is no spare standby to replace a failed one"
             )
     return remarks
 

@@ -97,10 +97,10 @@ def _parse(line: str) -> HbaRule | None:
         return None
     kind = fields.pop(0)
     if kind not in _TYPES:
-        raise ValueError(f"a rule starts with one of {', '.join(_TYPES)}")
+        raise ValueError(f"a rule must start with one of: {', '.join(_TYPES)}")
     if len(fields) < (3 if kind == "local" else 4):
         raise ValueError(
-            f"it needs a database, a user{'' if kind == 'local' else ', an address'} and a method"
+            f"the rule must specify a database, a user{'' if kind == 'local' else ', an address'} and a method"
         )
     databases, users = _names(fields.pop(0)), _names(fields.pop(0))
     address = "" if kind == "local" else _address(fields)
@@ -112,7 +112,7 @@ def _parse(line: str) -> HbaRule | None:
 def _names(field: str) -> list[str]:
     names = [name.strip() for name in field.split(",")]
     if file := next((name for name in names if name.startswith("@") and name[1:2] not in ("", "/")), None):
-        raise ValueError(f"the lab has no file {shown(file[1:])}")
+        raise ValueError(f"the file {shown(file[1:])} does not exist in the lab")
     return [name.strip('"') for name in names]
 
 
@@ -121,7 +121,7 @@ def _address(fields: list[str]) -> Network | str:
     text = fields.pop(0).strip('"')
     host, slash, bits = text.partition("/")
     if "," in text:
-        raise ValueError("a rule has one address")
+        raise ValueError("a rule can have only one address")
     try:
         address = ipaddress.ip_address(host.partition("%")[0])
     except ValueError:
@@ -139,7 +139,7 @@ def _address(fields: list[str]) -> Network | str:
 
 def _check_method(kind: str, method: str, options: list[str]) -> None:
     if method not in _METHOD_OPTIONS:
-        raise ValueError(f"{shown(method) or 'its last field'} is not an authentication method")
+        raise ValueError(f"{shown(method) or 'the last field'} is not an authentication method")
     only_for = {"peer": ("local",), "cert": ("hostssl",), "gss": _TYPES[1:]}.get(method, _TYPES)
     if kind not in only_for:
         raise ValueError(f"the method {method} does not work in a {kind} rule")
@@ -150,4 +150,4 @@ def _check_method(kind: str, method: str, options: list[str]) -> None:
             raise ValueError(f"{shown(name)} is not an option of the method {method} in a {kind} rule")
     required = _REQUIRED_OPTIONS.get(method)
     if required and not any(re.fullmatch(required, name) for name in names):
-        raise ValueError(f"the method {method} lacks its required options")
+        raise ValueError(f"required options are missing for the method {method}")

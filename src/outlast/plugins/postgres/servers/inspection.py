@@ -145,7 +145,8 @@ async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
         await connection.execute(f"SET LOCAL lock_timeout = {LOCK_TIMEOUT_MS}")
         if connection.info.server_version < VERSION_MIN:
             raise psycopg.NotSupportedError(
-                f"PostgreSQL {connection.info.server_version // 10000} is older than the 12 that this looks at"
+                f"PostgreSQL {connection.info.server_version // 10000} is not supported: version 12 or newer is "
+                "required"
             )
         refused = await find_refused(connection)
         view = await server_view(connection)

@@ -101,7 +101,9 @@ class LogicalPeer:
         copying = (
             "SELECT srrelid::regclass || ' is being copied' FROM pg_subscription_rel WHERE srsubstate <> 'r'"
         )
-        await wait_for(lambda: self.ask(copying), COPY_TIMEOUT_S, f"{self.node.name} to have all tables")
+        await wait_for(
+            lambda: self.ask(copying), COPY_TIMEOUT_S, f"{self.node.name} to finish copying all tables"
+        )
 
     async def wait_for_subscriber(self) -> None:
         """Wait until its subscriber has confirmed all that it has committed so far."""
@@ -110,8 +112,8 @@ class LogicalPeer:
         async def unmet() -> str:
             behind = await self.ask(f"SELECT {literal(end)}::pg_lsn - confirmed_flush_lsn {_THE_SLOT}")
             if not behind:
-                raise ClusterError(f"the slot {NAME} on {self.node.name} is gone")
-            return f"it is {behind} bytes behind" if int(behind) > 0 else ""
+                raise ClusterError(f"the slot {NAME} on {self.node.name} no longer exists")
+            return f"the subscriber is {int(behind):,} bytes behind" if int(behind) > 0 else ""
 
         await wait_for(unmet, STEP_TIMEOUT_S, f"the subscriber of {self.node.name} to catch up")
 

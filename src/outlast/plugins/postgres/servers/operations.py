@@ -40,19 +40,21 @@ class OperableServers(ServerGroup, ABC):
         """Return the host of a standby that is not in maintenance. Raises ClusterError."""
         host = await self.require_standby(node, "reseeded")
         if node in await self.in_maintenance():
-            raise ClusterError(f"{node} is in maintenance", hint=f"outlast maintenance {node} off")
+            raise ClusterError(
+                f"{node} is in maintenance mode", hint=f"run `outlast maintenance {node} off` first"
+            )
         return host
 
     async def set_maintenance(self, node: str, on: bool) -> None:
         """Stop a standby and keep it out, or start it and wait until it streams. Raises ClusterError."""
         host = self.lab.hosts[node]
         if on:
-            await self.require_standby(node, "taken out")
+            await self.require_standby(node, "put into maintenance mode")
             await maintenance.take_out(host)
             await self.stop_node(node)
             return
         if not host.is_on:
-            raise ClusterError(f"the host of {node} is off", hint="outlast heal")
+            raise ClusterError(f"the host of {node} is powered off", hint="run `outlast heal` to power it on")
         maintenance.put_back(host)
         await self.start_node(node)
         await self.wait_until_streaming(node)

@@ -61,14 +61,18 @@ def _missing_libraries(parameters: Mapping[str, str], install: PostgresInstall) 
             offer = ", ".join(f"version={other.major} ({other.source})" for other in others)
             can_fetch = CONTRIB.issuperset(wanted) and not install.image and install.source != BUILD
             return (
-                f"PostgreSQL {install.version} ({install.source}) has no library {', '.join(lacking)}, which "
-                f"postgresql.parameters.{setting} names; "
+                f"PostgreSQL {install.version} ({install.source}) does not include {', '.join(lacking)}, which "
+                f"postgresql.parameters.{setting} requires; "
                 + (
-                    f"outlast install postgresql {install.major} fetches a build that has it; "
+                    f"run `outlast install postgresql {install.major}` to fetch a build that includes it; "
                     if can_fetch
                     else ""
                 )
-                + (f"what has all of them: {offer}" if offer else "no PostgreSQL found here has all of them")
+                + (
+                    f"installations with all required libraries: {offer}"
+                    if offer
+                    else "no installed PostgreSQL has all required libraries"
+                )
             )
     return None
 
@@ -83,7 +87,7 @@ def refusals(install: PostgresInstall, parameters: Mapping[str, str]) -> dict[st
     left, refused = dict(parameters), dict[str, str]()
     while left and (reasons := _reasons(install, tuple(left.items()))):
         named = {
-            name[1]: f"PostgreSQL {install.version} says: {reason}"
+            name[1]: f"PostgreSQL {install.version} reports: {reason}"
             for reason in reasons
             if (name := _NAMED.search(reason)) is not None and name[1] in left
         }
@@ -97,7 +101,7 @@ def refusals(install: PostgresInstall, parameters: Mapping[str, str]) -> dict[st
 def _refusal(install: PostgresInstall, parameters: tuple[tuple[str, str], ...]) -> str | None:
     reasons = _reasons(install, parameters)
     return (
-        f"PostgreSQL {install.version} refuses postgresql.parameters: {'; '.join(reasons)}"
+        f"PostgreSQL {install.version} rejected postgresql.parameters: {'; '.join(reasons)}"
         if reasons
         else None
     )

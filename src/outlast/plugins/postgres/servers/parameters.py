@@ -66,7 +66,9 @@ async def set_parameters(cluster: Cluster, parameters: Mapping[str, str], progre
     another; when one does not come back, the old values return. Raises ConfigError, UnavailableError, ClusterError.
     """
     if not isinstance(cluster, Configurable) or not isinstance(cluster, HasServers):
-        raise UnavailableError(f"the settings of {cluster.spec.system} cannot be changed while it runs")
+        raise UnavailableError(
+            f"{cluster.spec.system} does not support changing settings while it is running"
+        )
     wanted = await _checked(cluster, parameters)
     with one_operator(cluster):
         await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
@@ -76,9 +78,11 @@ async def set_parameters(cluster: Cluster, parameters: Mapping[str, str], progre
         try:
             restarted = await _change(cluster, parameters, contexts, progress)
         except ClusterError as error:
-            progress("going back to the old values")
+            progress("restoring the previous values")
             await _go_back(cluster, before, contexts, progress)
-            raise ClusterError(f"{error.message}; the old values are back", hint=error.hint) from error
+            raise ClusterError(
+                f"{error.message}; the previous values were restored", hint=error.hint
+            ) from error
         cluster.spec = with_parameters(cluster.spec, parameters)
         keep_spec(cluster)
     return restarted
@@ -104,7 +108,7 @@ async def _change(
         step = {name: wanted[name] for name in names}
         at_once = {name: value for name, value in step.items() if contexts.get(name) != "postmaster"}
         await wait_for(
-            partial(_not_yet, cluster, at_once), SEEN_TIMEOUT_S, "the servers to read the settings"
+            partial(_not_yet, cluster, at_once), SEEN_TIMEOUT_S, "the servers to reload their settings"
         )
         if late := await _late(cluster, step):
             restarted += await restart_all(cluster, late, progress, primary_first=primary_first)
@@ -141,9 +145,14 @@ async def _checked(cluster: Cluster, parameters: Mapping[str, str]) -> dict[str,
     values = {}
     for name, value in parameters.items():
         if not _NAME.fullmatch(name):
-            raise ConfigError(f"{name!r} is no PostgreSQL parameter", hint="outlast psql -- -c 'show all'")
+            raise ConfigError(
+                f"{name!r} is not a valid PostgreSQL parameter name",
+                hint="list the parameters with: outlast psql -- -c 'show all'",
+            )
         if name in MANAGED:
-            raise ConfigError(f"{name} is set by the cluster's manager and the lab, on each node")
+            raise ConfigError(
+                f"{name} cannot be changed: the cluster manager or Outlast sets it on each node"
+            )
         if seed is None:
             values[name] = value
             continue
@@ -179,9 +188,9 @@ async def _contexts(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
         contexts: dict[str, str] = dict(await rows.fetchall())
     for name in names:
         if name not in contexts and "." not in name:
-            raise ConfigError(f"there is no PostgreSQL parameter {name}")
+            raise ConfigError(f"unknown PostgreSQL parameter {name}")
         if contexts.get(name) == "internal":
-            raise ConfigError(f"{name} cannot be changed: it is decided when a database is made")
+            raise ConfigError(f"{name} cannot be changed: it is fixed at build time or by initdb")
     return contexts
 
 
@@ -198,7 +207,7 @@ async def _raw(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
 async def _any_node(cluster: _Served) -> str:
     primary = (await cluster.view()).primary
     if primary is None:
-        raise ClusterError("no node accepts writes", hint="outlast status")
+        raise ClusterError("no node accepts writes", hint="run `outlast status` to check the cluster")
     return primary
 
 
@@ -221,4 +230,4 @@ async def _late(cluster: _Served, wanted: Mapping[str, str]) -> list[str]:
 
 async def _not_yet(cluster: _Served, wanted: Mapping[str, str]) -> str:
     late = await _late(cluster, wanted)
-    return f"{', '.join(late)} use other values" if late else ""
+    return f"the new values are not in effect on {', '.join(late)}" if late else ""

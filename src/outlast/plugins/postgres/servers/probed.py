@@ -78,7 +78,7 @@ class ProbedServers(ABC):
             ((transaction,),) = await _asked(self, view.primary, _MOVE)
             goal = await _position(self, view.primary)
         except (psycopg.Error, OSError, TimeoutError) as error:
-            return f"{view.primary} does not write: {str(error).strip()}"
+            return f"cannot write to {view.primary}: {str(error).strip()}"
         others = [
             node for node in view.nodes if node.name not in (view.primary, *without) and _should_follow(node)
         ]
@@ -158,17 +158,16 @@ async def _behind(cluster: HasServers, node: str, goal: tuple[int, int] | None, 
         try:
             if goal and (position := await _position(cluster, node)):
                 timeline, lsn = position
-                said = (
-                    f"{node} is on timeline {timeline}, {goal[1] - lsn} bytes behind the primary's {goal[0]}"
-                )
+                behind = goal[1] - lsn
+                said = f"{node} (timeline {timeline}) is {behind:,} bytes behind the primary (timeline {goal[0]})"
                 if timeline == goal[0] and lsn >= goal[1]:
                     return ""
             else:
-                said = f"{node} does not see the primary's latest transaction"
+                said = f"{node} has not replayed the primary's latest transaction"
                 if await _asked(cluster, node, sees) == [(True,)]:
                     return ""
         except (psycopg.Error, OSError, TimeoutError) as error:
-            said = f"{node} does not answer: {str(error).strip()}"
+            said = f"{node} is unreachable: {str(error).strip()}"
         if now_ns() > deadline:
             return said
         await asyncio.sleep(POLL_S)

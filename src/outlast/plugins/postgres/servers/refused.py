@@ -49,13 +49,13 @@ _OPTIONAL: Final[Mapping[str, _Optional]] = {
     "pg_is_wal_replay_paused()": _Optional(_ON_STANDBY, "NULL::bool", "whether replay is paused"),
     "pg_control_system()": _Optional(_TABLE, _no_row("system_identifier"), "the system identifier"),
     "pg_control_recovery()": _Optional(
-        _TABLE, _no_row("min_recovery_end_timeline"), "the timeline of a standby that does not stream"
+        _TABLE, _no_row("min_recovery_end_timeline"), "the timeline of a standby that is not streaming"
     ),
     "pg_control_checkpoint()": _Optional(
-        _TABLE, _no_row("timeline_id"), "the timeline of a standby that does not stream"
+        _TABLE, _no_row("timeline_id"), "the timeline of a standby that is not streaming"
     ),
-    "pg_stat_wal_receiver": _Optional(_TABLE, "", "whom a standby follows"),
-    "pg_stat_replication": _Optional(_TABLE, "", "which standbys stream, and their lag in seconds"),
+    "pg_stat_wal_receiver": _Optional(_TABLE, "", "each standby's upstream server"),
+    "pg_stat_replication": _Optional(_TABLE, "", "standby states and lag in seconds"),
     "pg_replication_slots": _Optional(_TABLE, "", "replication slots"),
 }
 
@@ -93,7 +93,10 @@ def missing_figures(refused: Collection[str]) -> str:
     """Return a sentence that names what is refused and what is unknown as a result."""
     names = [name for name in _OPTIONAL if name in refused]
     figures = dict.fromkeys(_OPTIONAL[name].figure for name in names)
-    return f"refuses {', '.join(name.partition('(')[0] for name in names)}; unknown: {'; '.join(figures)}"
+    return (
+        f"denies access to {', '.join(name.partition('(')[0] for name in names)}, so Outlast cannot report: "
+        f"{'; '.join(figures)}"
+    )
 
 
 def known_refused(connection: psycopg.AsyncConnection[Any]) -> frozenset[str]:

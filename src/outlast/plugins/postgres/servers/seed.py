@@ -128,7 +128,7 @@ async def copy_seed(lab: Lab, seed: Path, target: Path) -> None:
     argv = ["cp", "-a", "--reflink=auto", "--sparse=always", str(seed), str(target)]
     done = await lab.run(Program("cp", argv, "cp.log"), timeout_s=COPY_TIMEOUT_S)
     if done.code != 0:
-        raise ClusterError(f"{seed} could not be copied to {target}: {done.stderr.strip()}")
+        raise ClusterError(f"cannot copy {seed} to {target}: {done.stderr.strip()}")
 
 
 def _sweep(place: Path) -> None:

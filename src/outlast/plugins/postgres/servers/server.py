@@ -106,7 +106,7 @@ class PostgresServer:
                                str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         if done.code != 0 and await self.pids():
             raise StalledError(
-                f"PostgreSQL did not stop on {self.host.name} in {scaled(timeout_s):g} s: {done.stderr.strip()}"
+                f"PostgreSQL did not stop on {self.host.name} within {scaled(timeout_s):g} s: {done.stderr.strip()}"
             )
 
     async def promote(self, timeout_s: float) -> None:
@@ -120,7 +120,7 @@ class PostgresServer:
         """Have a running server read its files again. Raises ClusterError when none runs."""
         done = await self._run("pg_ctl", "reload", "-D", str(self.data), timeout_s=10.0)
         if done.code != 0:
-            raise ClusterError(f"{self.host.name} did not reload: {done.stderr.strip()}")
+            raise ClusterError(f"cannot reload the configuration on {self.host.name}: {done.stderr.strip()}")
 
     async def base_backup(self, primary: str, user: str, timeout_s: float) -> None:
         """Copy the server at address primary in place of what this stopped one held.
@@ -160,14 +160,14 @@ class PostgresServer:
                                conninfo(address, self.port, user, dbname=database),
                                timeout_s=timeout_s)  # fmt: skip
         if done.code != 0:
-            raise ClusterError(f"{address} did not answer {self.host.name}: {done.stderr.strip()}")
+            raise ClusterError(f"query from {self.host.name} to {address} failed: {done.stderr.strip()}")
         return done.stdout.strip()
 
     async def control_data(self) -> dict[str, str]:
         """Return what pg_controldata says of the data. Raises ClusterError when there are none to read."""
         done = await self._run("pg_controldata", "-D", str(self.data), timeout_s=10.0)
         if done.code != 0:
-            raise ClusterError(f"the data of {self.host.name} cannot be read: {done.stderr.strip()}")
+            raise ClusterError(f"cannot read the data directory of {self.host.name}: {done.stderr.strip()}")
         pairs = (line.split(":", 1) for line in done.stdout.splitlines() if ":" in line)
         return {key.strip(): value.strip() for key, value in pairs}
 

@@ -145,7 +145,7 @@ class ServerGroup(ProbedServers):
         async def running() -> str:
             for name in names:
                 if await self.process_ids(node, name):
-                    return f"{name} runs"
+                    return f"{name} is still running"
             return ""
 
         try:
@@ -154,7 +154,7 @@ class ServerGroup(ProbedServers):
             for name in names:
                 if pids := await self.process_ids(node, name):
                     await host.signal(signal.SIGKILL, pids=pids)
-            await wait_for(running, timeout_s, f"{node} to end")
+            await wait_for(running, timeout_s, f"the processes on {node} to exit")
 
     def node_view(
         self,
@@ -211,13 +211,16 @@ class ServerGroup(ProbedServers):
         if node in (primary, *leading):
             raise ClusterError(
                 f"{node} is the primary and cannot be {what}",
-                hint="outlast switchover moves the primary first",
+                hint="run `outlast switchover` first",
             )
         if primary is None:
-            raise ClusterError(f"no node accepts writes, so {node} cannot be {what}", hint="outlast status")
+            raise ClusterError(
+                f"no node accepts writes, so {node} cannot be {what}",
+                hint="run `outlast status` to check the cluster",
+            )
         host = self.lab.hosts[node]
         if must_be_on and not host.is_on:
-            raise ClusterError(f"the host of {node} is off", hint="outlast heal")
+            raise ClusterError(f"the host of {node} is powered off", hint="run `outlast heal` to power it on")
         return host
 
     async def in_maintenance(self) -> frozenset[str]:
@@ -234,7 +237,7 @@ class ServerGroup(ProbedServers):
             if not node.healthy:
                 return f"{node.name} is {node.state}"
             if node.role in (Role.STANDBY, Role.READ_ONLY) and node.state != "streaming":
-                return f"{node.name} is not streaming but {node.state}"
+                return f"{node.name} is not streaming (state: {node.state})"
         waited_for = any(node.sync in ("sync", "quorum") for node in nodes)
         if self.spec.sync != "off" and len(self.spec.nodes) > 1 and not waited_for:
             return "no standby is synchronous yet"

@@ -45,13 +45,13 @@ def servers_of(dsn: str, key: str = "--dsn") -> list[dict[str, str]]:
     try:
         given = {key: str(value) for key, value in conninfo_to_dict(dsn).items() if value is not None}
     except psycopg.Error:
-        hint = "host=A,B port=5432 dbname=postgres user=U, or postgresql://U@A,B/postgres"
-        raise ConfigError("is not a libpq connection string", key=key, hint=hint) from None
+        hint = "use `host=A,B port=5432 dbname=postgres user=U` or `postgresql://U@A,B/postgres`"
+        raise ConfigError("not a valid libpq connection string", key=key, hint=hint) from None
     if "password" in given:
         raise ConfigError(
-            "holds a password, which others of this machine could read",
+            "must not contain a password, because other users of this machine could read it",
             key=key,
-            hint="put it into a passfile (PGPASSFILE, ~/.pgpass) or PGPASSWORD",
+            hint="put the password in a password file (PGPASSFILE or ~/.pgpass) or in PGPASSWORD",
         )
     for name in ("target_session_attrs", "load_balance_hosts"):
         given.pop(name, None)
@@ -64,10 +64,10 @@ def servers_of(dsn: str, key: str = "--dsn") -> list[dict[str, str]]:
     except ValueError as error:
         raise ConfigError(str(error), key=key) from error
     if len(hosts) > SERVERS_MAX:
-        raise ConfigError(f"names {len(hosts)} hosts; {SERVERS_MAX} at most", key=key)
+        raise ConfigError(f"too many hosts: got {len(hosts)}, but the maximum is {SERVERS_MAX}", key=key)
     for host in hosts:
         if not host.get("port", "").isdecimal():
-            raise ConfigError(f"{host.get('port')!r} is not a port", key=key)
+            raise ConfigError(f"{host.get('port')!r} is not a valid port number", key=key)
         host["host"] = host.get("host") or host.get("hostaddr", "")
     return hosts
 
@@ -105,7 +105,7 @@ async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
             finally:
                 await connection.close()
     except TimeoutError:
-        return ServerSighting(host, port, None, f"no answer in {LOOK_TIMEOUT_S:g} s", name)
+        return ServerSighting(host, port, None, f"no answer within {LOOK_TIMEOUT_S:g} s", name)
     except (psycopg.Error, OSError) as error:
         return ServerSighting(host, port, None, one_line(error), name)
 

@@ -79,7 +79,11 @@ async def catch_up(config: ServerConfig, source: str, lsn: int) -> None:
     has_all = f"SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0' >= {lsn}"
 
     async def unmet() -> str:
-        return "" if await config.server.ask("127.0.0.1", has_all, ASK_TIMEOUT_S) == "t" else "it is behind"
+        return (
+            ""
+            if await config.server.ask("127.0.0.1", has_all, ASK_TIMEOUT_S) == "t"
+            else "the standby is still behind"
+        )
 
     await wait_for(unmet, CATCH_UP_TIMEOUT_S, f"{config.name} to catch up")
 
@@ -99,7 +103,7 @@ async def prepare_primary(config: ServerConfig, primary: str) -> None:
         ASK_TIMEOUT_S,
     )
     if answer.splitlines()[-1:] != ["f"]:
-        raise ClusterError(f"the server at {primary}, which {config.name} is to follow, is no primary")
+        raise ClusterError(f"{config.name} cannot replicate from {primary}: that server is not a primary")
 
 
 async def rejoin(config: ServerConfig, primary: str, say: Say) -> None:
@@ -129,7 +133,7 @@ async def _rejoin(config: ServerConfig, primary: str, say: Say) -> None:
         await streams(config)
     except ClusterError as error:
         last = error.message.strip().splitlines()[-1]
-        say(f"{config.name} does not follow as it is ({last})")
+        say(f"{config.name} cannot resume replication with its current data ({last})")
         if await server.pids():
             await server.stop(STOP_TIMEOUT_S, "immediate")
         await _take_back(config, primary, say)
@@ -141,7 +145,7 @@ async def _rejoin(config: ServerConfig, primary: str, say: Say) -> None:
 
 def streams_from(name: str, primary: str) -> str:
     """Return the message with which a successful rejoin ends."""
-    return f"{name} streams from {primary}"
+    return f"{name} is streaming from {primary}"
 
 
 def upstream(server: PostgresServer) -> str | None:
@@ -167,7 +171,7 @@ async def reseed(config: ServerConfig, primary: str, say: Say) -> None:
 def _alone(config: ServerConfig) -> AbstractAsyncContextManager[None]:
     """Be the only one who rebuilds this server: its agent and the tool may be told to at the same time."""
     place = config.server.host.folder / LOCK
-    return exclusive_lock(place, BACKUP_TIMEOUT_S, f"{config.name} is being rebuilt by somebody else")
+    return exclusive_lock(place, BACKUP_TIMEOUT_S, f"{config.name} is being rebuilt by another process")
 
 
 async def _follows(config: ServerConfig, primary: str) -> bool:
@@ -198,15 +202,15 @@ async def _take_back(config: ServerConfig, primary: str, say: Say) -> None:
     await config.server.ask(primary, "CHECKPOINT", REWIND_TIMEOUT_S)
     try:
         output = await config.server.rewind(primary, SUPERUSER, REWIND_TIMEOUT_S)
-        say(f"{config.name}: pg_rewind says: {output.splitlines()[-1] if output else 'done'}")
+        say(f"{config.name}: {output.splitlines()[-1] if output else 'pg_rewind finished'}")
     except (ClusterError, TimeoutError) as error:
-        say(f"{config.name} cannot be rewound, so it is copied anew: {error}")
+        say(f"cannot rewind {config.name}, so it will be rebuilt from a base backup: {error}")
         await _copy(config, primary, say)
 
 
 async def _copy(config: ServerConfig, primary: str, say: Say) -> None:
     await config.server.base_backup(primary, REPLICATOR, BACKUP_TIMEOUT_S)
-    say(f"{config.name} holds a fresh copy of {primary}")
+    say(f"{config.name} was rebuilt from a base backup of {primary}")
 
 
 async def streams(config: ServerConfig) -> None:
@@ -217,9 +221,9 @@ async def streams(config: ServerConfig) -> None:
             answer = await config.server.ask("127.0.0.1", _STREAMS, ASK_TIMEOUT_S)
         except ClusterError as error:
             return error.message
-        return "" if answer == "1" else "it receives nothing"
+        return "" if answer == "1" else "the standby is not receiving WAL"
 
-    await wait_for(unmet, STREAM_TIMEOUT_S, f"{config.name} to stream")
+    await wait_for(unmet, STREAM_TIMEOUT_S, f"{config.name} to start streaming")
 
 
 def _drop_slots(server: PostgresServer) -> None:

@@ -1,4 +1,4 @@
-"""The capability of a cluster to move to other programs. See docs/upgrades.md.
+"""The capability of a cluster to move to other programs. See docs/guides/scenarios.md.
 
 Its ``spec`` says which programs a node starts, and so which data count: those of that major version. Every method may
 be cancelled anywhere and may leave nodes stopped; ``resume_upgrade`` then makes the cluster whole.

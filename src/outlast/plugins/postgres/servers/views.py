@@ -161,7 +161,7 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
             await asyncio.wait({task}, timeout=timeout_s)
             if task.done() and not task.cancelled():
                 task.exception()
-    raise TimeoutError(f"no answer in {timeout_s:g} s")
+    raise TimeoutError(f"no answer within {timeout_s:g} s")
 
 
 async def fetch_within(connection: Connection, query: str, timeout_s: float) -> list[tuple[Any, ...]]:

@@ -28,6 +28,6 @@ CONSUMERS: Final[Mapping[str, str]] = {
     "archiver": "a WAL archiver",
     "backup": "a base backup",
     "logical": "a logical consumer",
-    "silent": "a client that has reported no position",
+    "silent": "a replication client that has not reported a WAL position",
 }
 """The kinds that are not candidates for a failover."""

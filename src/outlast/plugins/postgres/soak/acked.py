@@ -19,6 +19,7 @@ from outlast.checkers.values import acked, list_of
 from outlast.history.history import FinalRead, History, NodeContent
 from outlast.history.op import I64, NEVER, Ops, Outcome
 from outlast.history.reading import read_new
+from outlast.history.wording import plural
 from outlast.plugins.postgres.soak.rows_as_acked import RowsAsAcked
 from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
 
@@ -83,7 +84,11 @@ class Acked:
         if not said:
             self._keep(rows)
         more = len(said) - NAMED_MAX
-        return said[:NAMED_MAX] + ([f"and {more} more rows are not as acknowledged"] if more > 0 else [])
+        return said[:NAMED_MAX] + (
+            [f"and {plural(more, 'more row differs', 'more rows differ')} from what was committed"]
+            if more > 0
+            else []
+        )
 
     def _read_on(self, moment: Mark) -> tuple[bool, set[int]]:
         """Keep what is acknowledged since; returns whether each update found its rows as they were known, and which
@@ -141,7 +146,7 @@ def _lost(ops: Ops, values: I64, named: Container[object]) -> list[str]:
     gone = inserts[~np.isin(ops.value[inserts], values.reshape(-1, len(ROW_FIELDS))[:, 1])]
     rows = [(int(list_of(ops, index)[0]), int(ops.value[index])) for index in gone.tolist()]
     return [
-        f"row {row} ({row_name(number)}) is gone, and another has its id"
+        f"row {row} ({row_name(number)}) is missing, and another row has its id"
         for row, number in rows
         if row not in named
     ]

@@ -6,7 +6,7 @@
     row-counts-<ts>.csv  one row a validation
     summary-report.txt   at the end: configuration, criteria, results, failovers
 
-Names and lines are those of the documents' PowerShell test, so that what reads the one reads the other.
+The file names and line formats are stable, because scripts parse them.
 """
 
 from __future__ import annotations
@@ -50,10 +50,10 @@ class Diary:
             self._open: dict[str, TextIO] = {
                 kind: _appending(self.files[kind]) for kind in ("log", "results", "failovers", "row_counts")
             }
-            self.summary(["The soak has not ended."])
+            self.summary(["The soak has not finished yet."])
         except OSError as error:
             raise ConfigError(
-                f"cannot be written to: {error.strerror or error}", key="--log-dir", file=str(folder)
+                f"cannot write to the directory: {error.strerror or error}", key="--log-dir", file=str(folder)
             ) from error
         self._rows = csv.writer(self._open["row_counts"], lineterminator="\n")
         self._rows.writerow(

@@ -284,7 +284,7 @@ class Director(RunDriver):
                 await self._rotation.put_back()
         except (ClusterError, TimeoutError) as error:
             left = ", ".join(self._rotation.borrowed)
-            self._diary.line(f"⚠ {left} may still be promoted: {error}", "WARNING")
+            self._diary.line(f"⚠ {left} may still be eligible for promotion: {error}", "WARNING")
 
     async def _ill(self) -> tuple[str, ...]:
         return not_healthy(await self._cluster.view(), (node.name for node in self._cluster.spec.nodes))
@@ -307,7 +307,10 @@ class Director(RunDriver):
             if node.name not in promotable(self._cluster.spec, isinstance(self._cluster, HasCandidates))
         ]
         if left_out:
-            say(f"{', '.join(left_out)} may not be promoted here, so the rotation leaves them out", "WARNING")
+            say(
+                f"The rotation skips nodes that are not eligible for promotion: {', '.join(left_out)}",
+                "WARNING",
+            )
 
     def _more(self, history: History, counted: figures.Counted) -> tuple[list[Finding], dict[str, JSON]]:
         """Return the criteria and figures that are a soak's own."""
@@ -341,11 +344,11 @@ async def _require_positions(cluster: Cluster, primary: str) -> None:
         refused = await find_refused(connection) & {*POSITIONS, TIMELINES, "pg_current_wal_insert_lsn()"}
         if not await sees_replication(connection):
             raise UnavailableError(
-                "a soak watches replication, which needs pg_monitor",
+                "a soak requires the pg_monitor role to monitor replication",
                 hint=f"GRANT pg_monitor TO {connection.info.user}",
             )
     if refused:
         raise UnavailableError(
-            f"a soak needs WAL positions, and {primary} {missing_figures(refused)}",
-            hint="outlast load and outlast drill work without them",
+            f"a soak requires WAL positions, but {primary} {missing_figures(refused)}",
+            hint="use `outlast load` or `outlast drill`, which do not need WAL positions",
         )

@@ -198,21 +198,21 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
             "run_time_s",
             round(counted.ran_s, 3),
             counted.times.duration_s,
-            f"{counted.ran_s:.1f} s of {counted.times.duration_s:g} s"
+            f"ran for {counted.ran_s:.1f} s of the planned {counted.times.duration_s:g} s"
             + (f"; {counted.ended}" if counted.ended else ""),
         ),
         _least(
             "nodes_healthy",
             fewest,
             counted.nodes,
-            f"never fewer than {fewest} of {counted.nodes} nodes healthy",
+            f"at least {fewest} of {counted.nodes} nodes were healthy at every validation",
             tuple(Evidence(f"{when}: {', '.join(names)} not healthy") for when, names in ill if names),
         ),
         _least(
             "failovers",
             done,
             due,
-            f"{done} of {due} planned failovers done",
+            f"{done} of {due} planned failovers completed",
             tuple(
                 Evidence(f"{record.params.get('to')}: {record.evidence}")
                 for record in faults
@@ -230,8 +230,8 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
         Finding(
             "validations_unequal",
             Verdict.FAIL if unequal else Verdict.PASS,
-            f"{len(unequal)} of {len(looks)} validations found rows not as on other nodes, or not as acknowledged"
-            + (f": {evidence[0].message}" if evidence else ""),
+            f"{len(unequal)} of {len(looks)} validations found rows that differ between nodes or from what was "
+            "committed" + (f": {evidence[0].message}" if evidence else ""),
             value=len(unequal),
             limit=0,
             evidence=tuple(evidence[:EVIDENCE_MAX]),

@@ -57,7 +57,10 @@ class SoakTimes:
             if not least <= value < math.inf:
                 raise ConfigError(f"must be at least {least:g} s, got {value:g}", key=flag)
         if (count := len(times.failovers())) > ENTRIES_MAX:
-            raise ConfigError(f"gives {count} failovers, more than {ENTRIES_MAX}", key="--failover-interval")
+            raise ConfigError(
+                f"this interval results in {count:,} failovers, but the maximum is {ENTRIES_MAX:,}",
+                key="--failover-interval",
+            )
         return times
 
     def failovers(self) -> tuple[float, ...]:
@@ -85,7 +88,7 @@ def rotation(nodes: Sequence[str], leader: str, count: int) -> tuple[str, ...]:
     """
     others = len(nodes) - (leader in nodes)
     if count and not others:
-        raise ConfigError("there is no node to promote", hint="a soak needs two nodes or more")
+        raise ConfigError("there is no node to promote", hint="use a cluster with at least two nodes")
     first = nodes.index(leader) if leader in nodes else -1
     return tuple(nodes[(first + number) % len(nodes)] for number in range(1, count + 1))
 
@@ -98,7 +101,11 @@ def soak_drill(times: SoakTimes, targets: Sequence[str], overrides: Sequence[str
     for text in overrides:
         key = text.partition("=")[0].partition(".")[0]
         if key in _OURS:
-            raise ConfigError("is the soak's own", key=key, hint="outlast soak --help lists its flags")
+            raise ConfigError(
+                "cannot be overridden in a soak",
+                key=key,
+                hint="run `outlast soak --help` to see the available options",
+            )
     checks: dict[str, JSON] = {
         "acked_lost": 0,
         "two_writers_s": 0,
@@ -125,7 +132,7 @@ def soak_drill(times: SoakTimes, targets: Sequence[str], overrides: Sequence[str
     }
     drill = stored_drill(document, "the soak", overrides)
     if drill.fast_forward:
-        raise ConfigError("cannot take effect in a soak, which powers no node off", key="fast_forward")
+        raise ConfigError("has no effect in a soak, because no node is powered off", key="fast_forward")
     return drill
 
 

@@ -38,7 +38,7 @@ class Rotation:
             return
         await self.cluster.set_candidate(target, True)
         self.borrowed.append(target)
-        self.say(f"{target} may be promoted for its turn", "INFO")
+        self.say(f"{target} is temporarily eligible for promotion", "INFO")
 
     async def put_back(self, *, but: tuple[str, ...] = ()) -> None:
         """Forbid again what was allowed for a turn, for all nodes but some. Raises ClusterError at the end."""
@@ -52,7 +52,7 @@ class Rotation:
                 trouble = error.message
                 continue
             self.borrowed.remove(node)
-            self.say(f"{node} may not be promoted any more", "INFO")
+            self.say(f"{node} is no longer eligible for promotion", "INFO")
         if trouble:
             raise ClusterError(trouble)
 
@@ -86,9 +86,9 @@ class Rotation:
         promoted = now_ns()
         primary = await cluster.primary()
         if primary != target:
-            return record(None, now_ns(), False, f"{primary} leads and not {target}")
+            return record(None, now_ns(), False, f"expected {target} to be the primary, got {primary}")
         self.promoted(target)
-        evidence = f"the primary was {old} and is {primary}"
+        evidence = f"the primary was {old} and is now {primary}"
         try:
             await wait_for(self._behind, CAUGHT_UP_S, "every node to catch up")
         except ClusterError as error:
@@ -106,7 +106,7 @@ class Rotation:
             except ClusterError as error:
                 if number == TRIES or now_ns() > deadline:
                     raise
-                self.say(f"{target} is not promoted yet: {error.message}", "WARNING")
+                self.say(f"{target} has not been promoted yet: {error.message}", "WARNING")
                 await asyncio.sleep(AGAIN_S)
             else:
                 break
@@ -123,4 +123,4 @@ class Rotation:
             return ""
         now = await self.cluster.view()
         late = [name for name in names if (now.node(name).lsn or 0) < stood]
-        return now.missing or (f"{', '.join(late)} have not caught up" if late else "")
+        return now.missing or (f"still catching up: {', '.join(late)}" if late else "")

@@ -12,6 +12,7 @@ from outlast.checkers.durability.writes import EVIDENCE_MAX, no_final_read, noth
 from outlast.checkers.values import acked, attempted, list_of
 from outlast.history.history import History
 from outlast.history.op import I64, NOT_OURS, Outcome
+from outlast.history.wording import plural
 from outlast.plugins.postgres.workloads.soak_rows import (
     INSERT,
     ROW_FIELDS,
@@ -103,7 +104,10 @@ class RowsAsAcked:
             counts.update(kind for kind, _ in found)
             evidence += [content for _, content in found]
         total = sum(counts.values())
-        said = f"{len(primary)} rows on {len(final.contents)} nodes, {total} of them not as acknowledged"
+        said = (
+            f"checked {len(primary):,} rows on {plural(len(final.contents), 'node')}; "
+            f"{plural(total, 'differs', 'differ')} from what was committed"
+        )
         if total:
             said += f": {evidence[0].message}"
         return Finding(
@@ -168,32 +172,39 @@ class _Judge:
                 was is None or was.first is None
             ):  # no insert of it was acknowledged, though perhaps an update was
                 if row.number not in self.possible:
-                    wrong.append(self._say("foreign", row_id, row.number, "was written by nobody"))
+                    wrong.append(self._say("foreign", row_id, row.number, "was not written by the workload"))
                     continue
                 if row.number in there:
-                    wrong.append(self._say("foreign", row_id, row.number, "is there twice"))
+                    wrong.append(self._say("foreign", row_id, row.number, "is duplicated"))
                     continue
                 there.add(row.number)
             if was is None:
                 if primary is not None and primary.get(row_id) != row:
-                    wrong.append(self._say("altered", row_id, row.number, "is not as on the primary"))
+                    wrong.append(
+                        self._say("altered", row_id, row.number, "differs from the row on the primary")
+                    )
             elif (row.number, row.fixed) != (was.number, was.fixed):
                 wrong.append(
-                    self._say("altered", row_id, was.number, "has another value or time of insertion")
+                    self._say("altered", row_id, was.number, "has a different value or insert timestamp")
                 )
             elif row.state != was.state:
                 if was.updated and row.state == was.first:
-                    old.append(self._say("stale", row_id, was.number, "is as it was before its update"))
+                    old.append(self._say("stale", row_id, was.number, "is missing a committed update"))
                 elif was.updated or row.updated_us <= _NOT_UPDATED:
                     wrong.append(
-                        self._say("altered", row_id, was.number, "has another type or time of update")
+                        self._say(
+                            "altered",
+                            row_id,
+                            was.number,
+                            "has a different operation type or update timestamp",
+                        )
                     )
                 else:
                     doubtful.setdefault(row.updated_us, []).append(row_id)
         wrong += self._unexplained(doubtful.values())
         wrong += old
         wrong += [
-            self._say("missing", row_id, self.known[row_id].number, "is gone")
+            self._say("missing", row_id, self.known[row_id].number, "is missing")
             for row_id in sorted(self.known.keys() - self.rows.keys())
         ]
         return wrong
@@ -214,13 +225,18 @@ class _Judge:
                 left -= 1
                 continue
             wrong += [
-                self._say("altered", row, self.known[row].number, "says UPDATE, and no update took it")
+                self._say(
+                    "altered",
+                    row,
+                    self.known[row].number,
+                    "is marked as updated, but the workload did not update it",
+                )
                 for row in rows
             ]
         return wrong
 
     def _say(self, kind: str, row_id: int, number: int, what: str) -> tuple[str, Evidence]:
-        name = row_name(number) if number != NOT_OURS else "no value of ours"
+        name = row_name(number) if number != NOT_OURS else "unrecognized value"
         return kind, _evidence(f"row {row_id} ({name}) on {self.node} {what}", row_id, self.node)
 
 

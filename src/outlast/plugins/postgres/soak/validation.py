@@ -153,12 +153,14 @@ class Validator:
         names = [node.name for node in self.cluster.spec.nodes]
         nothing = Validation(view.primary, dict.fromkeys(names), ill=not_healthy(view, names))
         if view.primary is None:
-            return replace(nothing, unseen=(f"no node takes writes: {view.missing}",))
+            return replace(nothing, unseen=(f"no node accepts writes: {view.missing}",))
         start = now_ns()
         try:
             marks = await self._ask(view.primary, _MARKS)
         except (psycopg.Error, OSError, TimeoutError) as error:
-            return replace(nothing, unseen=(f"{view.primary} does not say how far it is: {_words(error)}",))
+            return replace(
+                nothing, unseen=(f"cannot read the WAL position of {view.primary}: {_words(error)}",)
+            )
         newest, updated, lsn = int(marks[0][0]), int(marks[0][1]), parse_lsn(marks[0][2])
         place = {"newest": newest, "updated": updated}
         answers = await asyncio.gather(
@@ -204,7 +206,7 @@ class Validator:
             values = np.array(rows, dtype=np.int64).ravel()
             return await asyncio.to_thread(self.acked.judge, moment, alike, values), []
         except (psycopg.Error, OSError, TimeoutError, HistoryError) as error:
-            return [], [f"{node} could not be held against what was acknowledged: {_words(error)}"]
+            return [], [f"cannot compare {node} with the committed writes: {_words(error)}"]
 
     async def _counts(self, name: str, primary: str, lsn: int, place: Mapping[str, int]) -> Counts:
         if name != primary:
@@ -220,7 +222,7 @@ class Validator:
             if shown.lsn >= lsn:
                 return
             if now_ns() > deadline:
-                raise TimeoutError(f"has not replayed the primary's position in {CATCH_UP_S:g} s")
+                raise TimeoutError(f"did not catch up with the primary within {CATCH_UP_S:g} s")
             await asyncio.sleep(POLL_S)
 
     async def _different(
@@ -238,7 +240,7 @@ class Validator:
                 continue
             try:
                 rows = await self._rows_apart(name, like, place)
-                said += rows or [f"{name} differed from {like}, and no longer does"]
+                said += rows or [f"{name} temporarily differed from {like}"]
             except (psycopg.Error, OSError, TimeoutError) as error:
                 said.append(f"{name} differs from {like}, and its rows cannot be read: {_words(error)}")
         return said
@@ -281,7 +283,9 @@ class Validator:
             return trouble
         with contextlib.suppress(psycopg.Error, OSError, TimeoutError):
             rows = await self._ask(primary, _at(_IN_BLOCK, {"block": int(block[1])}))
-            trouble += f"; elsewhere that page holds row {', '.join(str(row[0]) for row in rows)} and more"
+            trouble += (
+                f"; on the primary, the rows in that page include {', '.join(str(row[0]) for row in rows)}"
+            )
         return trouble
 
     async def _ask(self, name: str, query: str) -> list[tuple[Any, ...]]:
@@ -328,12 +332,12 @@ def _row_words(
     key: int, name: str, like: str, mine: Mapping[int, tuple[int, ...]], theirs: Mapping[int, tuple[int, ...]]
 ) -> str:
     number = int((theirs.get(key) or mine[key])[0])
-    called = row_name(number) if number >= 0 else "no value of ours"
+    called = row_name(number) if number >= 0 else "unrecognized value"
     if key not in mine:
-        return f"row {key} ({called}) is missing on {name} and there on {like}"
+        return f"row {key} ({called}) is missing on {name} but present on {like}"
     if key not in theirs:
-        return f"row {key} ({called}) is on {name} and not on {like}"
-    return f"row {key} ({called}) on {name} is not as on {like}"
+        return f"row {key} ({called}) is present on {name} but missing on {like}"
+    return f"row {key} ({called}) differs between {name} and {like}"
 
 
 def _words(error: BaseException) -> str:

@@ -1,8 +1,7 @@
 """Suite ``application``: what an application's users see of a failover that comes amid open transactions.
 
-Source: requirement B15. The check here is a small application of its own: each client
-holds a connection, runs transactions of two statements with work between them, and connects anew when its connection
-drops. The drills do it through HAProxy and PgBouncer.
+The check is a small application: each client holds a connection, runs two-statement transactions with a pause between
+the statements, and reconnects when its connection drops. The drills do the same through HAProxy and PgBouncer.
 """
 
 from __future__ import annotations
@@ -21,6 +20,7 @@ from outlast.errors import HostError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.experiments.suites.toolkit import injected, within_limit
+from outlast.history.wording import plural
 from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 from outlast.plugins.postgres.suites import queries
 from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
@@ -77,29 +77,33 @@ async def _open_transactions(stage: Stage) -> Sequence[Finding]:
     halves = [number for number, count in there.items() if count != 2]
     before = sorted(took for at, took in seen.done if at < broken_ns)
     after = sorted(took for at, took in seen.done if at > again_ns)
-    summary = f"{len(seen.acked)} transactions of {CLIENTS} clients acknowledged through {old} → {new}"
+    summary = f"{CLIENTS} clients committed {len(seen.acked):,} transactions during the failover from {old} to {new}"
     told = (
-        f"{seen.dropped} connections dropped amid a transaction, {seen.unsure} of them in COMMIT; "
-        f"{seen.refused} attempts to connect failed"
+        f"{plural(seen.dropped, 'connection')} dropped during a transaction ({seen.unsure} during COMMIT); "
+        f"{plural(seen.refused, 'connection attempt')} failed"
     )
     waited_s = round(seen.longest_s, 3)
     return [
         expect("acked_lost", not lost, f"{summary}; {len(lost)} lost", len(lost), 0),
         expect(
-            "half_transactions", not halves, f"{len(halves)} transactions are there by half", len(halves), 0
+            "half_transactions",
+            not halves,
+            f"{plural(len(halves), 'transaction was', 'transactions were')} partially applied",
+            len(halves),
+            0,
         ),
-        within_limit("longest_wait_s", waited_s, FAILOVER_S_MAX, "the longest that a user waited", unit=" s"),
+        within_limit("longest_wait_s", waited_s, FAILOVER_S_MAX, "longest client wait", unit=" s"),
         expect("dropped", True, told, seen.dropped),
         expect(
             "response_before_p99_ms",
             bool(before),
-            f"response times before: {_percentiles(before)}",
+            f"response times before the failover: {_percentiles(before)}",
             _at(before, 0.99),
         ),
         expect(
             "response_after_p99_ms",
             bool(after),
-            f"response times after: {_percentiles(after)}",
+            f"response times after the failover: {_percentiles(after)}",
             _at(after, 0.99),
         ),
     ]
@@ -155,7 +159,7 @@ def _dsn(cluster: Cluster) -> str:
     try:
         password = cluster.credentials.password(cluster.spec.user)
     except KeyError as error:
-        raise HostError(f"there is no password of {cluster.spec.user}") from error
+        raise HostError(f"no password found for the user {cluster.spec.user}") from error
     return psycopg.conninfo.make_conninfo(
         dsn, password=password, options=f"-c statement_timeout={STATEMENT_TIMEOUT_MS}"
     )
@@ -172,7 +176,7 @@ def _percentiles(times: Sequence[float]) -> str:
 CHECKS: Final = (
     SuiteCheck(
         "open-transactions",
-        "Users amid transactions when the primary is shut down lose nothing, and are back within half a minute",
+        "Clients with open transactions lose no commits and reconnect within 30 s when the primary is shut down",
         _open_transactions,
         ("has-servers", "has-primary", "killable"),
     ),

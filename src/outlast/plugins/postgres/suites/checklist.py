@@ -1,7 +1,4 @@
-"""Suite ``checklist``: bootstrap, failover, rejoin, monitoring: what to see before a cluster is trusted.
-
-Source: requirement B19.
-"""
+"""Suite ``checklist``: bootstrap, failover, rejoin, monitoring: what to see before a cluster is trusted."""
 
 from __future__ import annotations
 
@@ -48,10 +45,17 @@ async def _failover_and_rejoin(stage: Stage) -> Sequence[Finding]:
     rejoin_s = await toolkit.whole(stage)
     back = (await stage.cluster.view()).node(old)
     return [
-        queries.failover_finding(stage, took_s, f"{new} took a write after {old} was stopped"),
-        expect("monitoring_followed", not followed, followed or f"Prometheus shows that {new} takes writes"),
-        within_limit("rejoin_s", rejoin_s, REJOIN_S_MAX, f"{old} is back as {back.role} after", unit=" s"),
-        expect("rejoined_as_standby", back.role is not Role.PRIMARY, f"{old} is {back.role}", str(back.role)),
+        queries.failover_finding(stage, took_s, f"time until {new} accepted a write after {old} was stopped"),
+        expect("monitoring_followed", not followed, followed or f"Prometheus shows {new} as the primary"),
+        within_limit(
+            "rejoin_s", rejoin_s, REJOIN_S_MAX, f"time until {old} rejoined as {back.role}", unit=" s"
+        ),
+        expect(
+            "rejoined_as_standby",
+            back.role is not Role.PRIMARY,
+            f"the role of {old} is {back.role}",
+            str(back.role),
+        ),
         await queries.replicas_equal(stage),
     ]
 
@@ -61,9 +65,13 @@ async def _monitoring(stage: Stage) -> Sequence[Finding]:
 
     async def unseen() -> str:
         up = await _query(stage, "outlast_node_up == 1")
-        return "" if set(up) >= set(nodes) else f"Prometheus has {', '.join(sorted(up)) or 'nobody'} as up"
+        return (
+            ""
+            if set(up) >= set(nodes)
+            else f"nodes that Prometheus shows as up: {', '.join(sorted(up)) or 'none'}"
+        )
 
-    seconds = await wait_for(unseen, SCRAPE_TIMEOUT_S, "Prometheus to see every node up")
+    seconds = await wait_for(unseen, SCRAPE_TIMEOUT_S, "Prometheus to show all nodes as up")
     lags = await _query(stage, "outlast_node_lag_bytes")
     targets = await _query(stage, "up", label="instance")
     down = sorted(name for name, value in targets.items() if value != 1)
@@ -71,7 +79,11 @@ async def _monitoring(stage: Stage) -> Sequence[Finding]:
     leads = await toolkit.primary(stage)
     return [
         within_limit(
-            "seen_s", round(seconds, 3), SCRAPE_TIMEOUT_S, "Prometheus shows every node up after", unit=" s"
+            "seen_s",
+            round(seconds, 3),
+            SCRAPE_TIMEOUT_S,
+            "time until Prometheus showed all nodes as up",
+            unit=" s",
         ),
         expect(
             "targets",
@@ -80,8 +92,18 @@ async def _monitoring(stage: Stage) -> Sequence[Finding]:
             len(down),
             0,
         ),
-        expect("primary", writable == [leads], f"Prometheus shows that {', '.join(writable)} takes writes"),
-        within_limit("lag_metrics", len(lags), len(nodes) - 1, "nodes with a lag in bytes", at_least=True),
+        expect(
+            "primary",
+            writable == [leads],
+            f"Prometheus shows {', '.join(writable) or 'no node'} as the primary",
+        ),
+        within_limit(
+            "lag_metrics",
+            len(lags),
+            len(nodes) - 1,
+            "nodes that report a replication lag metric",
+            at_least=True,
+        ),
     ]
 
 
@@ -96,12 +118,12 @@ async def _until_primary(stage: Stage, name: str) -> str:
         last = (
             ""
             if writable == [name]
-            else f"Prometheus shows that {', '.join(writable) or 'nobody'} takes writes"
+            else f"Prometheus shows {', '.join(writable) or 'no node'} as the primary"
         )
         return last
 
     try:
-        await wait_for(unseen, SCRAPE_TIMEOUT_S, f"Prometheus to show {name}")
+        await wait_for(unseen, SCRAPE_TIMEOUT_S, f"Prometheus to show {name} as the primary")
     except ClusterError:
         return last
     return ""
@@ -112,7 +134,7 @@ async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str
     spec = stage.cluster.spec
     service = next((service for service in spec.services if service.kind == "prometheus"), None)
     if service is None:
-        raise UnavailableError("no Prometheus beside this cluster: outlast up … --with monitoring")
+        raise UnavailableError("this lab has no Prometheus; start it with `outlast up --with monitoring`")
     if reason := SERVICES["prometheus"].unavailable_reason(spec):
         raise UnavailableError(reason)
     try:
@@ -121,10 +143,10 @@ async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str
             timeout_s=5.0,
         )  # fmt: skip
     except OSError as error:
-        raise ClusterError(f"{service.name} does not answer: {error}") from error
+        raise ClusterError(f"{service.name} is unreachable: {error}") from error
     body = answer.body if isinstance(answer.body, dict) else json.loads(str(answer.body))
     if answer.status != 200 or body.get("status") != "success":
-        raise ClusterError(f"{service.name} says {answer.status} to {expression}")
+        raise ClusterError(f"{service.name} returned HTTP {answer.status} for the query {expression}")
     return {
         str(series["metric"].get(label, "")): float(series["value"][1]) for series in body["data"]["result"]
     }
@@ -133,9 +155,9 @@ async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-servers", "has-primary", "killable"))
     for name, title, run in (
-        ("bootstrap", "Every node is up, one leads, the data is there, equal everywhere", _bootstrap),
-        ("monitoring", "Prometheus sees every node, who leads, and how far each is behind", _monitoring),
-        ("failover-and-rejoin", "The primary is stopped, another leads, the old one rejoins; monitoring follows",
+        ("bootstrap", "All nodes are up, there is one primary, and the data is identical on every node", _bootstrap),
+        ("monitoring", "Prometheus reports each node's health, role and replication lag", _monitoring),
+        ("failover-and-rejoin", "The cluster fails over, the old primary rejoins, and monitoring shows the change",
          _failover_and_rejoin),
     )
 )  # fmt: skip

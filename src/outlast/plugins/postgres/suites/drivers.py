@@ -19,6 +19,6 @@ async def _builds(driver: Driver, stage: Stage) -> list[Finding]:
 
 
 CHECKS: Final = tuple(
-    SuiteCheck(driver.name, f"{driver.language} program on {driver.title}", partial(_builds, driver))
+    SuiteCheck(driver.name, f"{driver.language} program using {driver.title}", partial(_builds, driver))
     for driver in KIT
 )

@@ -1,7 +1,4 @@
-"""Suite ``failover``: who leads, what its loss costs, and how the old primary comes back.
-
-Source: requirement C1.
-"""
+"""Suite ``failover``: who leads, what its loss costs, and how the old primary comes back."""
 
 from __future__ import annotations
 
@@ -29,14 +26,14 @@ async def _roles(stage: Stage) -> Sequence[Finding]:
         node.name for node in view.nodes if node.role in (Role.STANDBY, Role.READ_ONLY) and node.healthy
     ]
     writable = await queries.writable_nodes(stage)
-    summary = f"{view.primary or 'nobody'} leads"
+    summary = f"the primary is {view.primary}" if view.primary else "there is no primary"
     return [
         expect("primary", view.primary is not None, summary, view.primary),
         within_limit("standbys", len(following), 1, "healthy standbys", at_least=True),
         expect(
             "one_primary",
             writable == [view.primary],
-            f"accepts writes: {', '.join(writable)}",
+            f"nodes that accept writes: {', '.join(writable) or 'none'}",
             len(writable),
             1,
         ),
@@ -52,8 +49,12 @@ async def _lag(stage: Stage) -> Sequence[Finding]:
     )
     took_s, seen = await queries.on_every_node(stage, f"SELECT count(*) FROM {TABLE}", (1000,), LAG_S_MAX + 1)
     return [
-        within_limit("lag_s", took_s, LAG_S_MAX, "a thousand rows are read on every node after", unit=" s"),
-        queries.same_everywhere("rows", seen, (1000,), len(stage.cluster.spec.nodes), "a thousand rows"),
+        within_limit(
+            "lag_s", took_s, LAG_S_MAX, "time until 1,000 rows were visible on every node", unit=" s"
+        ),
+        queries.same_everywhere(
+            "rows", seen, (1000,), len(stage.cluster.spec.nodes), "all 1,000 rows are present"
+        ),
     ]
 
 
@@ -78,17 +79,25 @@ async def _ten_records(stage: Stage) -> Sequence[Finding]:
     _, seen = await queries.on_every_node(stage, hashed, before, 10.0)
     kept = after[0] if isinstance(after[0], int) else 0
     return [
-        queries.failover_finding(stage, took_s, f"{new} took a write after {old} lost its power"),
+        queries.failover_finding(stage, took_s, f"time until {new} accepted a write after {old} lost power"),
         within_limit("records", kept, RECORDS, f"records on {new} after the failover", at_least=True),
         expect(
             "intact",
             after == before,
-            f"the records' hash on {new} is {'equal' if after == before else 'another'}",
+            f"the checksum of the records on {new} {'matches' if after == before else 'does not match'}",
         ),
-        expect("one_primary", writable == [new], f"accepts writes: {', '.join(writable)}", len(writable), 1),
-        within_limit("rejoin_s", rejoin_s, REJOIN_S_MAX, f"{old} is back as {role} after", unit=" s"),
-        expect("rejoined_as_standby", role is not Role.PRIMARY, f"{old} is {role}", str(role)),
-        queries.same_everywhere("on_all", seen, before, len(stage.cluster.spec.nodes), "the ten records"),
+        expect(
+            "one_primary",
+            writable == [new],
+            f"nodes that accept writes: {', '.join(writable) or 'none'}",
+            len(writable),
+            1,
+        ),
+        within_limit("rejoin_s", rejoin_s, REJOIN_S_MAX, f"time until {old} rejoined as {role}", unit=" s"),
+        expect("rejoined_as_standby", role is not Role.PRIMARY, f"the role of {old} is {role}", str(role)),
+        queries.same_everywhere(
+            "on_all", seen, before, len(stage.cluster.spec.nodes), "all 10 records are present"
+        ),
         await queries.replicas_equal(stage),
     ]
 
@@ -96,8 +105,8 @@ async def _ten_records(stage: Stage) -> Sequence[Finding]:
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-servers", "has-primary"), confined=True)
     for name, title, run in (
-        ("roles", "One node leads and accepts writes, at least one follows", _roles),
-        ("lag", "What the primary commits is read on every node within seconds", _lag),
-        ("ten-records", "Ten records outlive their primary, which comes back as a standby", _ten_records),
+        ("roles", "Exactly one node accepts writes, and at least one standby is healthy", _roles),
+        ("lag", "Commits on the primary are visible on every node within seconds", _lag),
+        ("ten-records", "Ten records survive a failover, and the old primary rejoins as a standby", _ten_records),
     )
 )  # fmt: skip

@@ -1,6 +1,6 @@
 """What suites ask of a cluster that holds the healthcare data: its health, two kinds of failover, a load, a partition.
 
-Source: requirements B7 to B12, on pg_auto_failover. They run on any system with servers.
+They run on any system that has PostgreSQL servers.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ async def health(stage: Stage) -> Sequence[Finding]:
     shown = ", ".join(f"{node} {'t' if yes else 'f'}" for node, yes in recovering.items())
     (counts,) = await ask(stage, await toolkit.primary(stage), _COUNTS)
     _, seen = await queries.on_every_node(stage, _COUNTS, counts, 10.0)
-    summary = f"the counts {', '.join(map(str, counts))}"
+    summary = f"the row counts are {', '.join(map(str, counts))}"
     return [
         expect("one_primary", len(primaries) == 1, f"pg_is_in_recovery: {shown}", len(primaries), 1),
         within_limit(
@@ -100,14 +100,18 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
     back = (await stage.cluster.view()).node(old)
     strange = _errors_since(stage, marks)
     return [
-        queries.failover_finding(stage, took_s, f"{new} took a write after {old} lost its power"),
+        queries.failover_finding(stage, took_s, f"time until {new} accepted a write after {old} lost power"),
         within_limit(
-            "audit_rows", kept[0], AUDIT_ROWS, f"rows of the log on {new}, {rows[0]} before", at_least=True
+            "audit_rows",
+            kept[0],
+            AUDIT_ROWS,
+            f"audit log rows on {new} ({rows[0]} before the failover)",
+            at_least=True,
         ),
         expect(
             "patients",
             after == patients,
-            f"{after[0]} patients on {new}, {patients[0]} before",
+            f"{after[0]} patients on {new} ({patients[0]} before the failover)",
             after[0],
             patients[0],
         ),
@@ -115,14 +119,19 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
             "rejoin_s",
             rejoin_s,
             REJOIN_S_MAX,
-            f"{old} is back as {back.role}, {back.state}, after",
+            f"time until {old} rejoined as {back.role} ({back.state})",
             unit=" s",
         ),
-        expect("rejoined_as_standby", back.role is not Role.PRIMARY, f"{old} is {back.role}", str(back.role)),
+        expect(
+            "rejoined_as_standby",
+            back.role is not Role.PRIMARY,
+            f"the role of {old} is {back.role}",
+            str(back.role),
+        ),
         expect(
             "logs",
             not strange,
-            "; ".join(strange[:5]) or "no unexpected ERROR in the servers' logs",
+            "; ".join(strange[:5]) or "no unexpected errors in the server logs",
             len(strange),
             0,
         ),
@@ -135,7 +144,7 @@ async def controlled_failover(stage: Stage) -> Sequence[Finding]:
     _needs_clinic(stage)
     cluster = stage.cluster
     if not isinstance(cluster, Switchable):
-        raise UnavailableError(f"{cluster.spec.system} cannot move its primary on demand")
+        raise UnavailableError(f"{cluster.spec.system} does not support manual switchover or failover")
     old = await toolkit.primary(stage)
     line = """INSERT INTO audit_log (actor, action, context) VALUES (%s, %s, '{"test": true}')"""
     await queries.write(
@@ -157,14 +166,18 @@ async def controlled_failover(stage: Stage) -> Sequence[Finding]:
             "reconnected_s",
             again_s,
             max(RECONNECT_S_MAX, command_s + 1),
-            "a client has written again after",
+            "time until a client could write again",
             unit=" s",
         ),
         queries.same_everywhere(
-            "audit_row", seen, wanted, len(cluster.spec.nodes), "the log's line of test_user"
+            "audit_row", seen, wanted, len(cluster.spec.nodes), "the audit log entry for test_user is present"
         ),
         expect(
-            "patients", after == patients, f"{after[0]} patients, {patients[0]} before", after[0], patients[0]
+            "patients",
+            after == patients,
+            f"{after[0]} patients ({patients[0]} before the switchover)",
+            after[0],
+            patients[0],
         ),
         await queries.replicas_equal(stage),
     ]
@@ -190,11 +203,17 @@ async def load(stage: Stage) -> Sequence[Finding]:
     await queries.write(stage, leads, ("DELETE FROM appointments WHERE appointment_type = %s", (LOADED,)))
     _, cleaned = await queries.on_every_node(stage, total, before, 10.0)
     nodes = len(stage.cluster.spec.nodes)
-    summary = f"{APPOINTMENTS} appointments, made in {insert_s} s, are"
+    summary = f"{APPOINTMENTS:,} appointments, inserted in {insert_s:.1f} s, are present"
     return [
         queries.same_everywhere("appointments", seen, (APPOINTMENTS,), nodes, summary),
-        within_limit("lag_s", lag_s, LAG_S_MAX, "every node has them after", unit=" s"),
-        queries.same_everywhere("cleaned", cleaned, before, nodes, f"{before[0]} appointments as before are"),
+        within_limit("lag_s", lag_s, LAG_S_MAX, "time until the appointments reached every node", unit=" s"),
+        queries.same_everywhere(
+            "cleaned",
+            cleaned,
+            before,
+            nodes,
+            f"after cleanup, the original {before[0]:,} appointments remain",
+        ),
     ]
 
 
@@ -202,7 +221,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
     """The partition test: the cut-off primary is noticed and replaced, two never take writes at once, all heals."""
     cluster = stage.cluster
     if not isinstance(cluster, HasLeaderRecord):
-        raise UnavailableError(f"{cluster.spec.system} writes down nowhere who is to lead")
+        raise UnavailableError(f"{cluster.spec.system} does not keep a record of the intended primary")
     leads = cluster
     old = await toolkit.primary(stage)
     limit = max(DETECTED_S_MAX, cluster.model.outage_s)
@@ -215,41 +234,49 @@ async def partition(stage: Stage) -> Sequence[Finding]:
                 record = await leads.leader_record()
             except OSError as error:
                 return str(error)
-            return "" if record != old else f"{old} is to lead"
+            return "" if record != old else f"{old} is still the designated primary"
 
-        await wait_for(noticed, limit + FAILOVER_S_MAX, f"somebody to notice that {old} is cut off")
+        await wait_for(
+            noticed, limit + FAILOVER_S_MAX, f"the cluster manager to detect that {old} is partitioned"
+        )
         detected_s = round(seconds_between(began, now_ns()), 3)
         new, took_s = await queries.new_primary(stage, old, began, limit + FAILOVER_S_MAX)
         try:
             await queries.write(stage, old, ("INSERT INTO outlast_beat VALUES (now())", ()))
             both = True
         except ClusterError as error:
-            stage.say(f"{old} takes no write, as it must be: {error.message}")
+            stage.say(f"{old} rejected the write, as expected: {error.message}")
     recovery_s = await toolkit.whole(stage)
     return [
         within_limit(
             "detected_s",
             detected_s,
             limit,
-            f"{old} was cut off, and another was named to lead, after",
+            f"time until a new primary was chosen after {old} was partitioned",
             unit=" s",
         ),
-        queries.failover_finding(stage, took_s, f"{new} took a write"),
+        queries.failover_finding(stage, took_s, f"time until {new} accepted a write"),
         expect(
             "no_split_brain",
             not both,
-            f"{old}, cut off, {'took' if both else 'refused'} a write beside {new}",
+            f"the partitioned node {old} {'accepted' if both else 'rejected'} a write while {new} was the primary",
             both,
             False,
         ),
-        within_limit("recovery_s", recovery_s, REJOIN_S_MAX, "whole again after the heal", unit=" s"),
+        within_limit(
+            "recovery_s",
+            recovery_s,
+            REJOIN_S_MAX,
+            "time until the cluster was healthy after the partition was healed",
+            unit=" s",
+        ),
         await queries.replicas_equal(stage),
     ]
 
 
 def _needs_clinic(stage: Stage) -> None:
     if DATASET.of(stage.cluster.spec) != "healthcare":
-        raise UnavailableError("it needs the healthcare data: --set dataset=healthcare")
+        raise UnavailableError("this test requires the healthcare dataset; use --set dataset=healthcare")
 
 
 def _logs(stage: Stage) -> list[tuple[str, Path]]:

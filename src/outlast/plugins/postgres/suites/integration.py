@@ -1,7 +1,4 @@
-"""Suite ``integration``: what applications need of the cluster as a whole, with a node failed for real each time.
-
-Source: requirement C4. The tests that it describes never fail a node; these do.
-"""
+"""Suite ``integration``: what applications need of the cluster as a whole, with a node failed for real each time."""
 
 from __future__ import annotations
 
@@ -51,17 +48,24 @@ async def _end_to_end(stage: Stage) -> Sequence[Finding]:
     _, seen = await queries.on_every_node(stage, _HASHED, last, 10.0)
     return [
         queries.failover_finding(
-            stage, took_s, f"{new} took a write after {old}'s manager and server were stopped"
+            stage, took_s, f"time until {new} accepted a write after {old} was shut down"
         ),
         expect(
             "intact",
             after == before,
-            f"{after[0]} of {before[0]} rows on {new}, hash {'equal' if after == before else 'another'}",
+            f"{after[0]} of {before[0]} rows are on {new}, and the checksum "
+            f"{'matches' if after == before else 'does not match'}",
         ),
         within_limit(
-            "recovery_s", recovery_s, FAILOVER_S_MAX, "whole again after the node was started", unit=" s"
+            "recovery_s",
+            recovery_s,
+            FAILOVER_S_MAX,
+            "time until the cluster was healthy after the node was restarted",
+            unit=" s",
         ),
-        queries.same_everywhere("on_all", seen, last, len(stage.cluster.spec.nodes), f"{ROWS + 1} rows"),
+        queries.same_everywhere(
+            "on_all", seen, last, len(stage.cluster.spec.nodes), f"all {ROWS + 1} rows are present"
+        ),
     ]
 
 
@@ -83,10 +87,12 @@ async def _parallel(stage: Stage) -> Sequence[Finding]:
     await toolkit.whole(stage)
     (kept,) = await ask(stage, leads, f"SELECT count(*) FROM {TABLE}")
     tried = WRITERS * WRITES_EACH
-    summary = f"{acked} of {tried} writes of {WRITERS} parallel writers acknowledged while {gone} was killed"
+    summary = (
+        f"success rate of {WRITERS} parallel writers while {gone} was killed ({acked} of {tried} writes)"
+    )
     return [
         within_limit("success", round(acked / tried, 4), PARALLEL_SHARE_MIN, summary, at_least=True),
-        within_limit("kept", kept[0], acked, "of the acknowledged writes are there", at_least=True),
+        within_limit("kept", kept[0], acked, "committed writes found afterwards", at_least=True),
         await queries.replicas_equal(stage),
     ]
 
@@ -111,14 +117,14 @@ async def _several_failovers(stage: Stage) -> Sequence[Finding]:
         await toolkit.whole(stage)
     (kept,) = await ask(stage, leaders[-1], f"SELECT count(*), count(DISTINCT id) FROM {TABLE}")
     writable = await queries.writable_nodes(stage)
-    summary = f"{' → '.join(leaders)}; the longest of {FAILOVERS} failovers took"
+    summary = f"longest of {FAILOVERS} failovers ({' → '.join(leaders)})"
     return [
         queries.failover_finding(stage, max(took), summary),
         within_limit("rows", kept[0], written, f"rows after {FAILOVERS} failovers", at_least=True),
         expect(
             "one_primary",
             writable == [leaders[-1]],
-            f"accepts writes: {', '.join(writable)}",
+            f"nodes that accept writes: {', '.join(writable) or 'none'}",
             len(writable),
             1,
         ),
@@ -158,19 +164,21 @@ async def _reads_scale(stage: Stage) -> Sequence[Finding]:
             "nodes",
             len(serving),
             READ_NODES_MIN,
-            f"reads with {gone} killed: {counts}; serving",
+            f"nodes that served reads while {gone} was down ({counts})",
             at_least=True,
         ),
-        expect("right", not wrong, f"{wrong} of {sum(reads.values())} answers were wrong", wrong, 0),
+        expect(
+            "right", not wrong, f"{wrong} of {sum(reads.values())} reads returned incorrect results", wrong, 0
+        ),
     ]
 
 
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-servers", "has-primary", "killable"))
     for name, title, run in (
-        ("end-to-end", "Write, lose the primary, read and write on, get it back", _end_to_end),
-        ("parallel-writers", "Parallel writers go on while a standby is killed", _parallel),
-        ("several-failovers", "Three failovers in a row leave every row, once, on every node", _several_failovers),
-        ("reads-scale", "With one node killed, at least two serve reads, and serve them right", _reads_scale),
+        ("end-to-end", "Reads and writes continue after a failover, and the old primary rejoins", _end_to_end),
+        ("parallel-writers", "Parallel writes continue while a standby is killed", _parallel),
+        ("several-failovers", "After three failovers, every node has each row exactly once", _several_failovers),
+        ("reads-scale", "With one node down, at least two nodes serve correct reads", _reads_scale),
     )
 )  # fmt: skip

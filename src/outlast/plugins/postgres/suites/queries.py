@@ -30,7 +30,7 @@ STATEMENT_TIMEOUT_S: Final = 15.0
 LOOK_TIMEOUT_S: Final = 1.0
 POLL_S: Final = 0.05
 FAILOVER_S_MAX: Final = 30.0
-"""What requirement B8 and requirement C1 allow a failover."""
+"""The longest that a failover may take."""
 Row = tuple[Any, ...]
 
 
@@ -41,7 +41,7 @@ async def ask(stage: Stage, node: str, query: str, *params: object, timeout_s: f
         async with connection:
             return await (await connection.execute(query.encode(), params)).fetchall()
     except (psycopg.Error, OSError, HostError) as error:
-        raise ClusterError(f"{node} does not answer: {str(error).strip()}") from error
+        raise ClusterError(f"cannot query {node}: {str(error).strip()}") from error
 
 
 async def ask_above(stage: Stage, node: str, query: str, *params: object) -> list[Row]:
@@ -53,7 +53,7 @@ async def ask_above(stage: Stage, node: str, query: str, *params: object) -> lis
         async with connection:
             return await (await connection.execute(query.encode(), params)).fetchall()
     except (psycopg.Error, OSError, HostError) as error:
-        raise ClusterError(f"{node} does not answer: {str(error).strip()}") from error
+        raise ClusterError(f"cannot query {node}: {str(error).strip()}") from error
 
 
 async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object]]) -> None:
@@ -71,9 +71,9 @@ async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object
             for text, params in statements:
                 await connection.execute(text.encode(), params)
     except (psycopg.Error, OSError, HostError) as error:
-        raise ClusterError(f"{node} does not take a write: {str(error).strip()}") from error
+        raise ClusterError(f"cannot write to {node}: {str(error).strip()}") from error
     if unwaited:
-        raise ClusterError(f"{node} has a write that no standby may have: {unwaited[0]}")
+        raise ClusterError(f"{node} committed a write that may not have reached a standby: {unwaited[0]}")
 
 
 def hear_local_commits(connection: Connection, told: list[str]) -> None:
@@ -140,7 +140,7 @@ async def new_primary(stage: Stage, old: str, since_ns: int, timeout_s: float) -
                 last = f"{node} is a standby"
         return last
 
-    await wait_for(missing, timeout_s, f"another node than {old} to take writes")
+    await wait_for(missing, timeout_s, f"a node other than {old} to accept writes")
     return taker, round(seconds_between(since_ns, now_ns()), 3)
 
 
@@ -153,7 +153,11 @@ def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
     slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX
     limit = model.outage_s if slow else FAILOVER_S_MAX
     return within_limit(
-        "failover_s", took_s, limit, summary + (f" (its model: {model.reason})" if slow else ""), unit=" s"
+        "failover_s",
+        took_s,
+        limit,
+        summary + (f" (limit derived from the configured timeouts: {model.reason})" if slow else ""),
+        unit=" s",
     )
 
 
@@ -205,14 +209,14 @@ async def replicas_equal(stage: Stage, timeout_s: float = 30.0) -> Finding:
             connect, await primary(stage), await standbys(stage), timeout_s, only
         )
     except (psycopg.Error, OSError, TimeoutError) as error:
-        raise ClusterError(f"the nodes could not be compared: {str(error).strip()}") from error
+        raise ClusterError(f"cannot compare the nodes: {str(error).strip()}") from error
     summary = "; ".join(
         f"{difference.node} differs in {', '.join(difference.tables)}" for difference in differences
     )
     return expect(
         "replicas_equal",
         not differences,
-        summary or "every table is equal on every node",
+        summary or "all tables are identical on every node",
         not differences,
         True,
     )

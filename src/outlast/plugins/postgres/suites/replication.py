@@ -1,7 +1,4 @@
-"""Suite ``replication``: slots, streams, settings, and how fast every node shows what the primary has.
-
-Source: requirement C2.
-"""
+"""Suite ``replication``: slots, streams, settings, and how fast every node shows what the primary has."""
 
 from __future__ import annotations
 
@@ -16,6 +13,7 @@ from outlast.errors import UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.experiments.suites.toolkit import injected, within_limit
+from outlast.history.wording import plural
 from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.plugins.postgres.suites import queries
 from outlast.plugins.postgres.suites.queries import ask, ask_above, make_table
@@ -35,7 +33,7 @@ async def _slots(stage: Stage) -> Sequence[Finding]:
     leads, following = await toolkit.primary(stage), await toolkit.standbys(stage)
     slots = await ask_above(stage, leads, "SELECT slot_name::text, active FROM pg_replication_slots")
     active = [name for name, alive in slots if alive]
-    summary = f"{leads} has {len(slots)} slots, in use: {', '.join(active) or 'none'}"
+    summary = f"{leads} has {plural(len(slots), 'replication slot')} (active: {', '.join(active) or 'none'})"
     return [within_limit("active_slots", len(active), len(following), summary, at_least=True)]
 
 
@@ -49,7 +47,11 @@ async def _streaming(stage: Stage) -> Sequence[Finding]:
     longest = max((lag for lag in lags.values() if lag is not None), default=0.0)
     return [
         within_limit(
-            "streaming", len(good), len(following), f"{leads} says: {states}; streaming", at_least=True
+            "streaming",
+            len(good),
+            len(following),
+            f"standbys streaming from {leads} ({states})",
+            at_least=True,
         ),
         within_limit("replay_lag_s", round(longest, 3), ROW_S_MAX, "longest replay lag", unit=" s"),
     ]
@@ -64,22 +66,24 @@ async def _same_bytes(stage: Stage) -> Sequence[Finding]:
     await queries.write(stage, leads, (f"INSERT INTO {TABLE} VALUES (1, %s)", (body,)))
     hashed = f"SELECT encode(sha256(body::bytea), 'hex') FROM {TABLE} WHERE id = 1"
     took_s, seen = await queries.on_every_node(stage, hashed, (expected,), ROW_S_MAX + 3)
-    summary = f"sha256 of a row of {ROW_BYTES} bytes is what was written"
+    summary = f"the SHA-256 hash of a {ROW_BYTES:,}-byte row is correct"
     return [
         queries.same_everywhere("sha256", seen, (expected,), len(stage.cluster.spec.nodes), summary),
-        within_limit("seconds", took_s, ROW_S_MAX, "the row is on every node after", unit=" s"),
+        within_limit("seconds", took_s, ROW_S_MAX, "time until the row reached every node", unit=" s"),
     ]
 
 
 async def _synchronous(stage: Stage) -> Sequence[Finding]:
     if stage.cluster.spec.sync == "off":
-        raise UnavailableError("sync is off: no standby is waited for; --set sync=on")
+        raise UnavailableError("synchronous replication is off; use --set sync=on")
     leads = await toolkit.primary(stage)
     rows = await ask_above(stage, leads, f"SELECT application_name, sync_state FROM {STANDBYS} r ORDER BY 1")
     waited = [name for name, state in rows if state in ("sync", "quorum")]
     states = ", ".join(f"{name} {state}" for name, state in rows)
     return [
-        within_limit("sync_standbys", len(waited), 1, f"{leads} says: {states}; waited for", at_least=True)
+        within_limit(
+            "sync_standbys", len(waited), 1, f"synchronous standbys of {leads} ({states})", at_least=True
+        )
     ]
 
 
@@ -111,7 +115,9 @@ async def _settings(stage: Stage) -> Sequence[Finding]:
         command = said["archive_command"] if said["archive_command"] != "(disabled)" else ""
         target = command or said.get("archive_library", "")
         archives = mode == "off" or bool(target)
-        summary = f"archive_mode {mode}" + ("" if mode == "off" else f", archived by {target or 'nothing'}")
+        summary = f"archive_mode {mode}" + (
+            "" if mode == "off" else f", archiving with {target or 'no command or library'}"
+        )
         findings.append(expect(f"archive_on_{node}", archives, summary, mode))
     return findings
 
@@ -126,9 +132,9 @@ async def _bulk(stage: Stage) -> Sequence[Finding]:
     )
     return [
         queries.same_everywhere(
-            "rows", seen, (BULK,), len(stage.cluster.spec.nodes), f"{BULK} of {BULK} rows"
+            "rows", seen, (BULK,), len(stage.cluster.spec.nodes), f"all {BULK} rows are present"
         ),
-        within_limit("seconds", took_s, BULK_S_MAX, "all rows are on every node after", unit=" s"),
+        within_limit("seconds", took_s, BULK_S_MAX, "time until all rows reached every node", unit=" s"),
     ]
 
 
@@ -148,16 +154,18 @@ async def _catch_up(stage: Stage) -> Sequence[Finding]:
         expect(
             "was_behind",
             seen_behind == (0,),
-            f"{behind}, held back, showed {seen_behind[0]} of {BACKLOG} rows",
+            f"{behind} had {seen_behind[0]} of {BACKLOG} rows while its replication was paused",
         ),
         within_limit(
             "catch_up_s",
             took_s,
             CATCH_UP_S_MAX,
-            f"{behind} has caught up with {BACKLOG} rows after",
+            f"time until {behind} caught up with a backlog of {BACKLOG} rows",
             unit=" s",
         ),
-        queries.same_everywhere("rows", seen, (BACKLOG,), len(stage.cluster.spec.nodes), f"{BACKLOG} rows"),
+        queries.same_everywhere(
+            "rows", seen, (BACKLOG,), len(stage.cluster.spec.nodes), f"all {BACKLOG} rows are present"
+        ),
     ]
 
 
@@ -181,10 +189,12 @@ async def _late_packets(stage: Stage) -> Sequence[Finding]:
             "catch_up_s",
             took_s,
             CATCH_UP_S_MAX,
-            f"{behind}, its packets 150 ms late, has all rows after",
+            f"time until {behind} received all rows with 150 ms of network latency",
             unit=" s",
         ),
-        queries.same_everywhere("rows", seen, (10,), len(stage.cluster.spec.nodes), "ten rows"),
+        queries.same_everywhere(
+            "rows", seen, (10,), len(stage.cluster.spec.nodes), "all 10 rows are present"
+        ),
         await queries.replicas_equal(stage),
     ]
 
@@ -192,13 +202,13 @@ async def _late_packets(stage: Stage) -> Sequence[Finding]:
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-servers", "has-primary"))
     for name, title, run in (
-        ("slots", "Every standby has a replication slot, in use", _slots),
-        ("streaming", "Every standby streams, and replays with little lag", _streaming),
-        ("same-bytes", "A row of 5,000 bytes has the same hash on every node within two seconds", _same_bytes),
-        ("synchronous-standby", "At least one standby is waited for", _synchronous),
-        ("wal-settings", "WAL level, senders and archiving are set as replication needs", _settings),
-        ("bulk", "A hundred of a hundred rows arrive on every node", _bulk),
-        ("catch-up", "A standby that was held back catches up within fifteen seconds", _catch_up),
-        ("late-packets", "A standby whose packets are late catches up, and all nodes are equal", _late_packets),
+        ("slots", "Every standby has an active replication slot", _slots),
+        ("streaming", "Every standby is streaming with low replay lag", _streaming),
+        ("same-bytes", "A 5,000-byte row has the same hash on every node within 2 s", _same_bytes),
+        ("synchronous-standby", "At least one standby is synchronous", _synchronous),
+        ("wal-settings", "wal_level, max_wal_senders and archiving are configured for replication", _settings),
+        ("bulk", "A batch of 100 rows is replicated to every node", _bulk),
+        ("catch-up", "A paused standby catches up within 15 s", _catch_up),
+        ("late-packets", "A standby with high network latency catches up with the primary", _late_packets),
     )
 )  # fmt: skip

@@ -1,4 +1,4 @@
-"""Suite ``sites``: its drills, and for each a layout or setting that does not survive it. See docs/zones.md."""
+"""Suite ``sites``: its drills, each with a layout or setting that fails it. See docs/guides/scenarios.md."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ async def _commit_s(stage: Stage, synchronous_commit: str) -> float:
             commit = partial(connection.execute, "SELECT pg_logical_emit_message(true, 'outlast', '')")
             return statistics.median([await toolkit.timed(commit) for _ in range(COMMITS)])
     except psycopg.Error as error:
-        raise ClusterError(f"{_A} does not commit: {error}") from error
+        raise ClusterError(f"cannot commit on {_A}: {error}") from error
 
 
 async def _commit_latency(stage: Stage) -> Sequence[Finding]:
@@ -52,7 +52,7 @@ async def _commit_latency(stage: Stage) -> Sequence[Finding]:
     for delay_ms in DELAYS_MS:
         async with toolkit.injected(stage, "net_delay", (_A,), peers=_B, delay_ms=delay_ms):
             remote_s, local_s = await _commit_s(stage, "on"), await _commit_s(stage, "local")
-        trip_s, at = 2 * delay_ms / 1000, f"commit at {delay_ms} ms each way"
+        trip_s, at = 2 * delay_ms / 1000, f"commit time with {delay_ms} ms of one-way latency"
         limit = partial(toolkit.within_limit, unit=" s")
         findings += [
             limit(f"waits_at_{delay_ms}ms", remote_s, trip_s, f"synchronous {at}", at_least=True),
@@ -77,11 +77,11 @@ async def _reads_go_to(stage: Stage, name: str, node: str) -> Finding:
     async def unmet() -> str:
         for kind in ("libpq", "haproxy"):
             if others := {await _read_at(stage, kind) for _ in range(READS)} - {node}:
-                return f"by {kind}: {', '.join(sorted(others))}"
+                return f"reads through {kind} went to {', '.join(sorted(others))}"
         return ""
 
     await wait_for(unmet, queries.FAILOVER_S_MAX, f"all reads to go to {node}")
-    return expect(name, True, f"by libpq and by HAProxy all reads go to {node}")
+    return expect(name, True, f"all reads through libpq and HAProxy go to {node}")
 
 
 async def _preferred_zone(stage: Stage) -> Sequence[Finding]:
@@ -95,7 +95,7 @@ async def _preferred_zone(stage: Stage) -> Sequence[Finding]:
 CHECKS: Final = (
     SuiteCheck(
         "commit-latency",
-        "A synchronous commit takes one round trip to the other site, and a local one takes none",
+        "A synchronous commit takes one round trip to the other site, and a local commit takes none",
         _commit_latency,
         needs=("has-servers",),
         settings=(
@@ -109,7 +109,7 @@ CHECKS: Final = (
     ),
     SuiteCheck(
         "preferred-zone",
-        "Reads go to the preferred zone, elsewhere while it is lost, and back again",
+        "Reads use the preferred zone, move elsewhere while it is down, and return when it recovers",
         _preferred_zone,
         needs=("has-servers",),
         settings=(

@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from outlast.systems.defaults import RenderedSettings
     from outlast.workloads.config import WorkerConfig
 
-READERS: Final = small_int("readers", 0, "further clients that only read, from any node")
+READERS: Final = small_int(
+    "readers", 0, "number of additional read-only clients, which may connect to any node"
+)
 """A workload that declares this parameter gets such clients."""
 
 
@@ -128,4 +130,4 @@ class SqlWorkload(Workload):
 def refuse_tls(workload: Workload, spec: ClusterSpec) -> None:
     """Raise UnavailableError for a cluster with TLS: for workloads whose programs are not told of its authority."""
     if spec.tls:
-        raise UnavailableError(f"the workload {workload.name} cannot use TLS", hint="--set tls=off")
+        raise UnavailableError(f"the workload {workload.name} does not support TLS", hint="use --set tls=off")

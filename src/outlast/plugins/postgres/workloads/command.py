@@ -4,7 +4,7 @@
     workload: {command: {argv: [python, my_load.py]}}
 
 It passes when the program ends with 0, or lives until it is asked to end (SIGTERM) and then does. What it prints may
-say more: see ``own_program``, and docs/workloads.md.
+say more: see ``own_program``, and docs/guides/test-your-application.md.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class CommandWorkload(ProgramWorkload):
 
     name: ClassVar[str] = "command"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        Parameter("argv", "list", None, "the program and its arguments"),
+        Parameter("argv", "list", None, "the program to run, followed by its arguments"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
 
@@ -35,15 +35,15 @@ class CommandWorkload(ProgramWorkload):
         unknown = [key for key in given if key != "argv"]
         if unknown:
             raise ConfigError(
-                "is not a setting of this workload",
+                "unknown setting for this workload",
                 key=f"workload.command.{unknown[0]}",
-                hint="its only setting is argv",
+                hint="the only valid setting is argv",
             )
         if not isinstance(argv, list | tuple) or not argv or not all(isinstance(word, str) for word in argv):
             raise ConfigError(
-                "must be the program and its arguments, a list of texts",
+                "must be a list of strings: the program and its arguments",
                 key="workload.command.argv",
-                hint="outlast load command --lab L -- PROGRAM ARGUMENTS…",
+                hint="run `outlast load command --lab LAB -- PROGRAM [ARGS...]`",
             )
         return tuple(argv)
 

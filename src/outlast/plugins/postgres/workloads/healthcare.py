@@ -60,7 +60,7 @@ class HealthcareWorkload(SqlWorkload):
     """A number counts only when both rows are there: half a transaction is a lost one."""
 
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("reads_percent", 50, "the share of ops that are reads", maximum=100),
+        small_int("reads_percent", 50, "percentage of operations that are reads", maximum=100),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
     read_function: ClassVar[str] = READ

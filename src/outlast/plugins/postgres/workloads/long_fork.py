@@ -50,10 +50,10 @@ class LongForkWorkload(SqlWorkload):
         "(slice bigint, writer bigint, value bigint NOT NULL, PRIMARY KEY (slice, writer))",
     )
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("writers", 4, "how many clients write"),
-        small_int("slice_ms", 15, "the length of a slice, in milliseconds", minimum=1),
-        small_int("mixed", 0, "1 to have every other writer commit with synchronous_commit = local"),
-        small_int("readers", 4, "further clients that only read, from any node"),
+        small_int("writers", 4, "number of clients that write"),
+        small_int("slice_ms", 15, "length of a time slice, in milliseconds", minimum=1),
+        small_int("mixed", 0, "set to 1 to make half of the writers commit with synchronous_commit = local"),
+        small_int("readers", 4, "number of additional read-only clients, which may connect to any node"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("long_fork", "rw_register")
     read_function: ClassVar[str] = "txn"

@@ -21,9 +21,9 @@ from outlast.workloads.base import Answers, Invocation, Options, Txn, small_numb
 from outlast.workloads.parameters import small_int
 
 PARAMETERS: Final = (
-    small_int("keys", 5, "how many keys are in use at a time", minimum=1),
+    small_int("keys", 5, "number of keys in use at a time", minimum=1),
     small_int("key_ms", 40, "how often a new key replaces an old one, in milliseconds", minimum=1),
-    small_int("mops_max", 4, "the most reads and writes in one transaction", minimum=1),
+    small_int("mops_max", 4, "maximum number of reads and writes per transaction", minimum=1),
     READERS,
 )
 PARAMS: Final[Mapping[str, int]] = {parameter.name: parameter.default for parameter in PARAMETERS}

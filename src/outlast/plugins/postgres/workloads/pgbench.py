@@ -59,9 +59,9 @@ class PgbenchWorkload(ProgramWorkload):
         """Return pgbench with its arguments. Raises ConfigError for settings, of which it has none."""
         for key in given:
             raise ConfigError(
-                "is not a setting of this workload",
+                "unknown setting for this workload",
                 key=f"workload.pgbench.{key}",
-                hint="its only setting is clients",
+                hint="the only valid setting is clients",
             )
         from outlast.plugins.postgres.builds.install import (
             find,  # here: it brings the hosts, which no worker needs

@@ -50,9 +50,12 @@ class ProgramWorkload(SqlWorkload):
         if seconds is None:
             return ""
         if name != "connect":
-            return "a program gets only connect from Outlast, as PGCONNECT_TIMEOUT; set the others in the program"
+            return (
+                "Outlast passes only the connect timeout to a program (as PGCONNECT_TIMEOUT); set other timeouts in "
+                "the program"
+            )
         if seconds < _LIBPQ_CONNECT_LEAST_S or seconds != int(seconds):
-            return f"libpq takes whole seconds from {_LIBPQ_CONNECT_LEAST_S}"
+            return f"libpq requires an integer number of seconds, at least {_LIBPQ_CONNECT_LEAST_S}"
         return ""
 
     async def configs(

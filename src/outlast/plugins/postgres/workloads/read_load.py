@@ -1,7 +1,7 @@
 """Workload ``read-load``: what a report's readers ask of the read-only nodes, without end.
 
 Five questions in turn about the soak's table: how many rows, the greatest and least id, rows by type, the hundred
-newest, and an aggregate over all of it; 50 ms between two. Source: the documents' read load generator.
+newest, and an aggregate over all of it; 50 ms between two.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class ReadLoadWorkload(SqlWorkload):
     name: ClassVar[str] = FUNCTION
     setup: ClassVar[tuple[str, ...]] = (f"CREATE TABLE IF NOT EXISTS {TABLE} {COLUMNS}",)
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("pause_ms", PAUSE_MS, "the pause between two queries of a client, in milliseconds"),
+        small_int("pause_ms", PAUSE_MS, "pause between a client's queries, in milliseconds"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("read_errors",)
     read_function: ClassVar[str] = FUNCTION

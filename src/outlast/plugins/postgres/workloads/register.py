@@ -40,7 +40,7 @@ class RegisterWorkload(SqlWorkload):
         "CREATE TABLE outlast_register (key bigint PRIMARY KEY, value bigint NOT NULL)",
     )
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("keys", 3, "how many keys are in use at a time", minimum=1),
+        small_int("keys", 3, "number of keys in use at a time", minimum=1),
         small_int("key_ms", 200, "how often a new key replaces an old one, in milliseconds", minimum=1),
         READERS,
     )

@@ -6,7 +6,7 @@ of what never changes (id, value, time of insertion) and of what an update chang
 update's answer holds the same for each of its rows, and the second hash as it was before. So each row has an unbroken
 chain of acknowledged contents, and whatever else touches it, on any node, breaks it.
 
-Rows are numbered: batch N, row i is number 10 · N + i. Source: the documents' 30-minute failover test.
+Rows are numbered: batch N, row i is number 10 · N + i.
 """
 
 from __future__ import annotations

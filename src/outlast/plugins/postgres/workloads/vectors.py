@@ -44,7 +44,7 @@ class VectorsWorkload(SqlWorkload):
     )
     values_sql: ClassVar[str] = "SELECT id FROM outlast_vectors ORDER BY id"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("reads_percent", 50, "the share of ops that are reads", maximum=100),
+        small_int("reads_percent", 50, "percentage of operations that are reads", maximum=100),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
     read_function: ClassVar[str] = READ

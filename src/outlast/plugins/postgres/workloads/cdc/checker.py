@@ -57,7 +57,10 @@ class ChangeStream:
         stream = _Received(history, final)
         if not stream.sessions:
             return Finding(
-                self.name, Verdict.INVALID, "no consumer streamed, so the run proves nothing", limit=0
+                self.name,
+                Verdict.INVALID,
+                "the consumer never started streaming, so the change stream was not tested",
+                limit=0,
             )
         found = [*stream.missed(), *stream.surplus, *stream.reordered()]
         wrong = [row for row in found if row.cause != _PENDING]
@@ -80,7 +83,7 @@ class ChangeStream:
             self.name,
             Verdict.FAIL if wrong else Verdict.PASS,
             "; ".join(piece.message for piece in evidence)
-            or f"{len(stream.session_of)} rows from {nodes}, each once and in order",
+            or f"{len(stream.session_of):,} rows were streamed from {nodes}, each exactly once and in order",
             value=len(wrong),
             limit=0,
             anomalies=dict(Counter(row.anomaly for row in wrong)),
@@ -115,13 +118,13 @@ class _Received:
         sent = f"{session.node} sent the commit at {format_lsn(row.lsn)} on timeline {session.timeline}"
         if row.value in self.session_of:
             is_resent = self.session_of[row.value] < number and session.slot_lsn < row.lsn
-            why = f"{sent} again; its slot stood at {format_lsn(session.slot_lsn)}"
+            why = f"{sent} again; its slot was at {format_lsn(session.slot_lsn)}"
             self.surplus.append(
                 _WrongRow("duplicated", row.value, "slot-behind" if is_resent else "unexplained", why)
             )
         elif row.value not in self._kept:
             cause = "ahead-of-standby" if session.timeline < final_timeline else "unexplained"
-            why = f"{sent}, but the table does not have the row"
+            why = f"{sent}, but the row is not in the table"
             self.surplus.append(_WrongRow("phantom", row.value, cause, why))
         self.session_of.setdefault(row.value, number)
 
@@ -136,9 +139,7 @@ class _Received:
         """Yield the acknowledged rows that arrived after a later one."""
         for place, value in enumerate(self._arrived):
             if value in self._due and (at := self._overtaken_at(value)) < place:
-                why = (
-                    f"{value} arrived after {self._arrived[at]}, which was written after its acknowledgement"
-                )
+                why = f"row {value} arrived after row {self._arrived[at]}, although it was committed first"
                 yield _WrongRow("reordered", value, "unexplained", why)
 
     def missed(self) -> Iterator[_WrongRow]:
@@ -163,9 +164,9 @@ class _Received:
             slot, confirmed = format_lsn(session.slot_lsn), format_lsn(session.confirmed_lsn)
             gap = f"at {slot}; the consumer had confirmed {confirmed}"
             if session.created and lsn <= session.slot_lsn:
-                return "slot-gone", f"{session.node} had no slot, and a new one began {gap}"
+                return "slot-gone", f"{session.node} had no replication slot, and a new one was created {gap}"
             if lsn <= session.slot_lsn and session.confirmed_lsn < session.slot_lsn:
-                return "slot-ahead", f"the slot on {session.node} stood {gap}"
+                return "slot-ahead", f"the slot on {session.node} was {gap}"
             if before.timeline < timeline and lsn <= session.offset_lsn:
                 offset = f"{format_lsn(session.offset_lsn)} of timeline {before.timeline}"
                 cause, who = (
@@ -173,8 +174,8 @@ class _Received:
                     if session.origin
                     else ("offset-ahead", "the consumer")
                 )
-                return cause, f"{who} resumed at {offset}, past new commits of timeline {timeline}"
-        return "unexplained", f"the stream passed {format_lsn(lsn)} without row {value}"
+                return cause, f"{who} resumed at {offset}, skipping new commits on timeline {timeline}"
+        return "unexplained", f"the stream passed {format_lsn(lsn)} without delivering row {value}"
 
 
 def _is_invalidation(broke: StreamBroke) -> bool:

@@ -81,7 +81,7 @@ class CdcConsumer(CdcFollower):
                     if self._config.params["offsets"]:
                         self._offset_lsn = row.lsn
             elif time.monotonic() - heard_at > SILENCE_MAX_S:
-                raise psycopg.OperationalError(f"the server was silent for {SILENCE_MAX_S:g} s")
+                raise psycopg.OperationalError(f"no data from the server for {SILENCE_MAX_S:g} s")
             if time.monotonic() >= status_at:
                 status_at = time.monotonic() + STATUS_EVERY_S
                 self._confirm(stream, decoder.safe_lsn)
@@ -107,7 +107,7 @@ def _receive(stream: pq.abc.PGconn) -> bytes:
     result = stream.get_result()
     if result is not None and result.status == pq.ExecStatus.FATAL_ERROR:
         raise psycopg.errors.error_from_result(result)
-    raise psycopg.OperationalError("the server ended the stream")
+    raise psycopg.OperationalError("the server closed the replication stream")
 
 
 if __name__ == "__main__":

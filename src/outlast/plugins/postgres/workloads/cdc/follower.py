@@ -116,7 +116,7 @@ class CdcFollower(ABC):
 def _lsn(connection: Session, query: str) -> int:
     row = connection.execute(query.encode()).fetchone()
     if row is None or row[0] is None:
-        raise psycopg.OperationalError(f"the slot {SLOT} is being created or dropped by somebody else")
+        raise psycopg.OperationalError(f"the slot {SLOT} is being created or dropped by another session")
     return parse_lsn(row[0])
 
 

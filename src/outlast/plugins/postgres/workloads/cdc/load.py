@@ -75,7 +75,7 @@ class CdcLoad:
         argv = [sys.executable, "-m", module, str(path)]
         self._process = await host.spawn(Program(f"load:{_NAME}", argv, _LOG))
         try:
-            await wait_for(self._not_streaming, START_TIMEOUT_S, "the cdc consumer to stream")
+            await wait_for(self._not_streaming, START_TIMEOUT_S, "the CDC consumer to start streaming")
         except ClusterError as error:
             raise HarnessError(error.message) from error
         is_synced = text(POSTGRESQL.of(cluster.spec).parameters.get("sync_replication_slots")) == "on"
@@ -107,10 +107,10 @@ class CdcLoad:
         with contextlib.suppress(TimeoutError):
             await self._process.wait(POLL_S)
             raise HarnessError(
-                f"the cdc consumer ended before it streamed:\n{last_lines(self._host.folder / _LOG)}"
+                f"the CDC consumer exited before it started streaming:\n{last_lines(self._host.folder / _LOG)}"
             )
         errors = [event.message for event in events if isinstance(event, StreamBroke)]
-        return errors[-1] if errors else "it has not connected"
+        return errors[-1] if errors else "the consumer has not connected"
 
     async def _without_slot(self) -> str:
         for node in self._cluster.spec.nodes:
@@ -118,7 +118,7 @@ class CdcLoad:
                 if await self._is_candidate(node) and not await rows(
                     self._cluster, node.name, f"SELECT 1 {THE_SLOT} AND NOT temporary"
                 ):
-                    return f"{node.name} does not have it"
+                    return f"the slot does not exist on {node.name}"
             except (SqlError, ClusterError) as error:
                 return error.message
         return ""

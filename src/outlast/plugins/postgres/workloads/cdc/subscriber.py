@@ -111,7 +111,7 @@ class CdcSubscriber(CdcFollower):
         deadline = time.monotonic() + scaled(SILENCE_MAX_S)
         while self._server.execute(_END_WORKER).fetchall():
             if time.monotonic() > deadline:
-                raise TimeoutError("the subscriber's apply worker does not stop")
+                raise TimeoutError("timed out waiting for the subscriber's apply worker to stop")
             time.sleep(STATUS_EVERY_S / 10)
 
     def _collect(self) -> None:

@@ -36,7 +36,7 @@ class ConsumedWorkload(SqlWorkload):
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
         """Refuse every timeout."""
-        return "the consumer of this workload has fixed timeouts; add the workload append for a writer's"
+        return "this workload's consumer has fixed timeouts; to test a writer's timeouts, add the append workload"
 
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion:
         """Return the consumer."""
@@ -61,10 +61,16 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
     statement: ClassVar[str] = f"INSERT INTO outlast_cdc (id) VALUES ($1::bigint) RETURNING {SERVED_BY}"
     values_sql: ClassVar[str] = "SELECT id FROM outlast_cdc ORDER BY id"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("restart_s", 5, "how long the consumer takes to resume once a primary is back, in seconds"),
-        small_int("offsets", 1, "1 to resume from the consumer's own last commit, 0 to rely on the slot"),
-        small_int("subscriber", 0, "1 to have a PostgreSQL server with a subscription as the consumer"),
-        small_int("failover", 0, "1 to create a failover slot, from PostgreSQL 17 on"),
+        small_int(
+            "restart_s", 5, "seconds that the consumer waits before resuming once a primary is available"
+        ),
+        small_int(
+            "offsets",
+            1,
+            "set to 1 to resume from the consumer's stored offset, or 0 to resume from the slot's position",
+        ),
+        small_int("subscriber", 0, "set to 1 to use a PostgreSQL logical subscriber as the consumer"),
+        small_int("failover", 0, "set to 1 to create a failover slot (PostgreSQL 17 or newer)"),
     )
     checkers: ClassVar[tuple[str, ...]] = (*AppendWorkload.checkers, "change_stream")
 
@@ -74,15 +80,20 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
         from outlast.systems.registry import is_external  # here: no worker needs these
 
         if is_external(spec):
-            raise UnavailableError("the workload cdc would create a replication slot on an attached cluster")
+            raise UnavailableError(
+                "the cdc workload cannot run on an attached cluster, because it creates a replication slot"
+            )
         if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             raise UnavailableError(
-                "the workload cdc needs logical decoding",
-                hint="bring the cluster up with --set postgresql.parameters.wal_level=logical",
+                "the cdc workload requires logical decoding",
+                hint="start the lab with --set postgresql.parameters.wal_level=logical",
             )
         if params["failover"] and (spec.version or postgres_of(spec).major) < FAILOVER_SLOTS_MAJOR:
             raise UnavailableError(
-                f"failover slots need PostgreSQL {FAILOVER_SLOTS_MAJOR}", hint="--set version=…"
+                f"failover slots require PostgreSQL {FAILOVER_SLOTS_MAJOR} or newer",
+                hint=f"use --set version={FAILOVER_SLOTS_MAJOR}",
             )
         if params["subscriber"] and not params["offsets"]:
-            raise UnavailableError("a subscriber always resumes from its origin", hint="leave offsets out")
+            raise UnavailableError(
+                "a subscriber always resumes from its replication origin", hint="remove the offsets setting"
+            )

@@ -1,1 +1,1 @@
-"""The driver kit: one small application on many PostgreSQL drivers. See docs/drivers.md."""
+"""The driver kit: one small application on many PostgreSQL drivers. See docs/guides/driver-settings.md."""

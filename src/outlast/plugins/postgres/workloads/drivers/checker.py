@@ -26,6 +26,7 @@ from outlast.checkers.durability.writes import (
 from outlast.history.access import with_function
 from outlast.history.history import History
 from outlast.history.op import F64, I64, Mask, Outcome
+from outlast.history.wording import plural
 from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS, PREFIX, must_survive
 from outlast.units import NS_PER_S
 
@@ -66,9 +67,9 @@ class Score:
         """Return what is wrong with its orders, in words."""
         counts = {
             "lost": self.lost,
-            "half written": self.half,
-            "doubled": self.doubled,
-            "applied behind the program's back": self.unasked,
+            "partially written": self.half,
+            "duplicated": self.doubled,
+            "applied without the program's knowledge": self.unasked,
         }
         return [f"{count} {what}" for what, count in counts.items() if count]
 
@@ -157,8 +158,15 @@ def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[st
     failed = [words for setup, words in troubled.items() if must_survive(setup, named)]
     if failed:
         return Verdict.FAIL, ", ".join(failed)
-    others = f"; not hardened, and in trouble: {', '.join(troubled.values())}" if troubled else ""
-    return Verdict.PASS, f"{len(troubles) - len(troubled)} of {len(troubles)} set-ups {good}{others}"
+    others = (
+        f"; configurations without hardened settings that had problems: {', '.join(troubled.values())}"
+        if troubled
+        else ""
+    )
+    return (
+        Verdict.PASS,
+        f"{len(troubles) - len(troubled)} of {len(troubles)} driver configurations {good}{others}",
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,11 +211,13 @@ class LostOrders:
         return Finding(
             self.name,
             Verdict.FAIL if lost > self.limit else Verdict.PASS,
-            f"{lost} of {acked} acknowledged orders are lost",
+            f"{lost:,} of {acked:,} acknowledged orders were lost",
             lost,
             self.limit,
             {"lost": lost} if lost else {},
-            tuple(Evidence(f"{score.setup} lost {score.lost} orders") for score in held if score.lost),
+            tuple(
+                Evidence(f"{score.setup} lost {plural(score.lost, 'order')}") for score in held if score.lost
+            ),
         )
 
 
@@ -271,18 +281,23 @@ class Reconnect:
         if not found:
             return nothing_acknowledged(self.name, self.limit_s)
         troubles = {score.setup: score.delays(self.limit_s) for score in found}
-        verdict, summary = _judged(troubles, "stayed within the limit", self.named)
+        verdict, summary = _judged(troubles, "reconnected within the limit", self.named)
         held = [score for score in found if must_survive(score.setup, self.named)]
         if verdict is Verdict.PASS and (silent := [score.setup for score in held if not score.recovered]):
             verdict = Verdict.UNKNOWN
-            summary = f"the load ended before {', '.join(silent)} wrote again; try a longer duration"
+            summary = (
+                f"the workload ended before {', '.join(silent)} could write again; try a longer duration"
+            )
         if skipped := [name for name in self.wanted if name not in troubles]:
-            summary += f"; {len(skipped)} skipped for lack of a toolchain: {', '.join(skipped)}"
+            summary += (
+                f"; {len(skipped)} skipped because the toolchain is not installed: {', '.join(skipped)}"
+            )
         # Only the load itself counts when we ask whether the machine was too busy, not the compilers before it.
         window = {"from_s": 0.0, "until_s": (history.end_ns - history.start_ns) / NS_PER_S}
         evidence = tuple(
             Evidence(
-                f"{score.setup}: no write for {score.outage_s:.1f} s, {score.delay_s:.1f} s of it while others wrote",
+                f"{score.setup} could not write for {score.outage_s:.1f} s, including {score.delay_s:.1f} s in which "
+                "other clients could",
                 details={"score": asdict(score), **window},
             )
             for score in sorted(

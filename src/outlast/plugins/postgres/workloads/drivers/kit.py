@@ -72,9 +72,9 @@ KIT: Final = (
         ("documented",),
     ),
     Driver("node-pg", "node-postgres", "JavaScript", ("with_pg.cjs",), ("pg",), "npm install --global pg"),
-    _python("psycopg", "psycopg with its pool", "psycopg-pool", "psycopg"),
-    _python("asyncpg", "asyncpg with its pool", "asyncpg"),
-    _python("sqlalchemy", "SQLAlchemy on psycopg", "sqlalchemy", "psycopg"),
+    _python("psycopg", "psycopg with psycopg_pool", "psycopg-pool", "psycopg"),
+    _python("asyncpg", "asyncpg with its connection pool", "asyncpg"),
+    _python("sqlalchemy", "SQLAlchemy with psycopg", "sqlalchemy", "psycopg"),
     Driver("libpq", "libpq", "C", ("with_libpq.c",), (), "apt install gcc libc6-dev libpq-dev"),
 )
 

@@ -40,7 +40,7 @@ async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:
     seen = await host.run(look, timeout_s=scaled(LOOK_TIMEOUT_S))
     for path in set(paths) - set(seen.stdout.splitlines()):
         raise UnavailableError(
-            f"the lab's hosts cannot see {path}: they have their own /tmp, or their own image"
+            f"{path} is not visible inside the lab, whose hosts have a separate /tmp or container image"
         )
     return tools, folder
 
@@ -70,7 +70,9 @@ async def driver_configs(
             argv = (*tools.run, settings, str(number * IDS_PER_SETUP), str(clients))
         configs.append(replace(base, name=f"{PREFIX}{name}", argv=argv, folder=str(folder)))
     if not configs:
-        raise UnavailableError(f"no driver can run here: {'; '.join(dict.fromkeys(lacks))}")
+        raise UnavailableError(
+            f"none of the drivers can run on this machine: {'; '.join(dict.fromkeys(lacks))}"
+        )
     return configs
 
 

@@ -78,13 +78,17 @@ def _score_cell(score: Score, limit_s: float, run: RunReport) -> ScoreCell:
 def print_scorecard(console: Console, card: Scorecard) -> None:
     """Print each cell's worst trouble, or else its delay."""
     table = Table(box=None, pad_edge=False)
-    table.add_column("set-up", no_wrap=True)
+    table.add_column("configuration", no_wrap=True)
     for fault in card.runs:
         table.add_column(literal_text(fault), overflow="fold")
     for setup, cells in card.rows.items():
         table.add_row(literal_text(setup), *(literal_text(*_brief(cells.get(fault))) for fault in card.runs))
     console.print(table)
-    console.print(literal_text("+N s: how long it could not write although the cluster took writes", "dim"))
+    console.print(
+        literal_text(
+            "+N s: time that the driver could not write while the cluster was accepting writes", "dim"
+        )
+    )
 
 
 def _brief(cell: ScoreCell | None) -> tuple[str, str]:

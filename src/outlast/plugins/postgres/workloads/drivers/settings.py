@@ -10,8 +10,10 @@ from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
 from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS, OWN
 from outlast.workloads.parameters import Parameter
 
-ONLY: Final = Parameter("only", "list", None, "the drivers or set-ups to run; all by default")
-ARGV: Final = Parameter("argv", "list", None, "a program of your own to run beside them, and its arguments")
+ONLY: Final = Parameter("only", "list", None, "drivers or driver configurations to run (default: all)")
+ARGV: Final = Parameter(
+    "argv", "list", None, "your own program to run alongside the drivers, followed by its arguments"
+)
 
 
 def own_program(given: Mapping[str, object]) -> tuple[str, ...]:
@@ -28,9 +30,9 @@ def chosen_setups(given: Mapping[str, object]) -> tuple[str, ...]:
     unknown = [name for name in only if name not in (*drivers, *SETUPS)]
     if unknown or not chosen:
         raise ConfigError(
-            f"there is no driver {unknown[0]}" if unknown else "selects no driver",
+            f"unknown driver {unknown[0]}" if unknown else "no driver is selected",
             key="workload.drivers.only",
-            hint=f"choose from: {', '.join(drivers)}; or a single set-up, such as pgx-hardened",
+            hint=f"choose a driver ({', '.join(drivers)}) or a single configuration, such as pgx-hardened",
         )
     return tuple(chosen)
 

@@ -94,7 +94,7 @@ def _jar_version(jar: Path) -> str:
             )
     except (OSError, KeyError, zipfile.BadZipFile) as error:
         raise UnavailableError(f"cannot read {jar}: {error}") from error
-    return found[1].decode() if found else "of unknown version"
+    return found[1].decode() if found else "(unknown version)"
 
 
 def _go(driver: Driver) -> Toolchain:

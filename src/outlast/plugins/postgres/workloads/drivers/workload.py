@@ -60,16 +60,16 @@ class DriversWorkload(ProgramWorkload):
         refuse_tls(self, spec)
         if is_external(spec):
             raise UnavailableError(
-                "the driver kit does not run on attached clusters",
-                hint="outlast import makes a local copy of the configuration; "
-                "the workload command runs your own program",
+                "the drivers workload does not support attached clusters",
+                hint="use `outlast import` to copy the configuration into a lab, or the command workload to run your "
+                "own program",
             )
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the user's own program, () if there is none. Raises ConfigError for any bad setting."""
         for key in given.keys() - {"only", "argv"}:
             raise ConfigError(
-                "is not a setting of this workload",
+                "unknown setting for this workload",
                 key=f"workload.drivers.{key}",
                 hint="choose one of: clients, only, argv",
             )
@@ -98,7 +98,7 @@ class DriversWorkload(ProgramWorkload):
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
         """Refuse every timeout."""
-        return "each driver's own timeouts are under test; choose a set-up with `only`"
+        return "this workload tests each driver's own timeouts; choose a driver configuration with `only`"
 
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig

@@ -18,8 +18,8 @@ static const char DOCUMENTED[] = "target_session_attrs=read-write";
 static const char HARDENED[] =
     "target_session_attrs=read-write"
     " connect_timeout=2"     /* seconds, per host */
-    " tcp_user_timeout=4000" /* the host dies while we send */
-    " keepalives_idle=1 keepalives_interval=1"; /* or while we wait */
+    " tcp_user_timeout=4000" /* detects a dead host while sending */
+    " keepalives_idle=1 keepalives_interval=1"; /* detects a dead host while waiting */
 // end of settings
 
 static bool hardened;

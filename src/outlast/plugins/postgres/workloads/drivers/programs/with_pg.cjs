@@ -10,7 +10,7 @@ const UPSERT = `INSERT INTO outlast_orders VALUES ($1, $2, true)
 const ports = process.env.PGPORT.split(",");
 const servers = process.env.PGHOST.split(",").map((host, i) => ({ host, port: Number(ports[i % ports.length]) }));
 
-// An "error" event without a listener ends the process, whether the connection is idle or checked out.
+// An "error" event without a listener crashes the process, whether the connection is idle or checked out.
 function createPool(config) {
   const log = (error) => console.error(`connection lost: ${error.message}`);
   return new Pool(config).on("error", log).on("connect", (db) => db.on("error", log));

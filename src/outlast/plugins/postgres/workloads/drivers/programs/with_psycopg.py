@@ -12,7 +12,7 @@ if HARDENED:
         " tcp_user_timeout=4000 keepalives_idle=1 keepalives_interval=1",
         check=ConnectionPool.check_connection,
         timeout=2,
-        reconnect_timeout=2,  # or the pause between attempts keeps doubling
+        reconnect_timeout=2,  # limits the reconnect backoff
         **common,
     )
     # end of settings
