@@ -157,9 +157,8 @@ def _success(run: RunReport) -> str:
     if run.two_writers_s:
         figures.append(f"{rounded_seconds(run.two_writers_s)} of split brain (within the limit)")
     if run.outage_s is not None and run.faults and not run.fast_forward:
-        several = "at most " if len(run.faults) > 1 else ""
-        at_a_time = " at a time" if several else ""
-        figures.append(f"{several}{rounded_seconds(run.outage_s)} of downtime{at_a_time}")
+        lasted = rounded_seconds(run.outage_s)
+        figures.append(f"a longest outage of {lasted}" if len(run.faults) > 1 else f"{lasted} of downtime")
     primaries = _primaries(run)
     what = f"{primaries[1]} took over from {primaries[0]}" if len(primaries) == 2 else "All checks passed"
     return f"{what}, with {joined(figures)}." if figures else f"{what}."

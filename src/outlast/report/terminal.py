@@ -164,7 +164,7 @@ def _explanations(out: Lines, summary: RunSummary) -> None:
     for explanation in summary.explanations:
         out.field("Cause", explanation.cause)
         for suggestion in explanation.suggestions[:1]:
-            out.field("What to change", f"{suggestion.advice} {suggestion.cost}")
+            out.field("Suggestion", f"{suggestion.advice} {suggestion.cost}")
             out.command("Try it", suggestion.command)
 
 

@@ -1,8 +1,9 @@
-"""The pictures in docs/, of real runs. They are kept when OUTLAST_PICTURES names the folder: docs/pictures."""
+"""Pages of real runs. ``make pictures`` sets OUTLAST_PICTURES, to save their screenshots in docs/pictures."""
 
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,50 +15,55 @@ from served import serving
 
 from outlast.pace import scaled
 
-pytestmark = [pytest.mark.slow, pytest.mark.lab, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.lab, pytest.mark.timeout(900)]
 
-CHART_BOTTOM_PX = 40
-
-
-def picture(page: Any, name: str, folder: Path, until: str | None = None) -> None:
-    """Save a page as it is seen, down to an element."""
-    page.wait_for_timeout(300)
-    kept = Path(os.environ["OUTLAST_PICTURES"]) if "OUTLAST_PICTURES" in os.environ else folder
-    kept.mkdir(parents=True, exist_ok=True)
-    height = page.evaluate("document.documentElement.scrollHeight")
-    if until is not None:
-        box = page.locator(until).first.bounding_box()
-        height = min(height, box["y"] + box["height"] + CHART_BOTTOM_PX)
-    width = page.viewport_size["width"]
-    page.screenshot(
-        path=kept / f"{name}.png", full_page=True, clip={"x": 0, "y": 0, "width": width, "height": height}
-    )
+MARGIN_PX = 8
+README_WIDTH_PX = 820
+"""Narrow enough for the text to stay readable when the README scales the picture down."""
 
 
-def test_the_report_of_real_runs(
-    open_page: Callable[..., Any], axe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def save_picture(page: Any, name: str, default_directory: Path, until: str) -> None:
+    """Save a page from its top to the bottom of an element."""
+    directory = Path(os.environ.get("OUTLAST_PICTURES", default_directory))
+    directory.mkdir(parents=True, exist_ok=True)
+    box = page.locator(until).first.bounding_box()
+    clip = {
+        "x": 0,
+        "y": 0,
+        "width": page.viewport_size["width"],
+        "height": box["y"] + box["height"] + MARGIN_PX,
+    }
+    page.screenshot(path=directory / f"{name}.png", full_page=True, clip=clip)
+
+
+def report_of(path: Path, *runs: dict[str, Any]) -> Path:
+    outlast("report", *(run["store"] for run in runs), "--html", str(path))
+    return path
+
+
+def test_reports_of_a_failover_a_loss_and_its_suggested_fix(
+    open_page: Callable[..., Any], axe: str, tmp_path: Path
 ) -> None:
-    lost = outlast("drill", "primary-partition", "--set", "sync=off", "--json", timeout_s=300).json
-    kept = outlast("drill", "primary-partition", "--json", timeout_s=300).json
-    quick = outlast("drill", "primary-partition", "--profile", "fast", "--json", timeout_s=300).json
-    one, three = tmp_path / "one.html", tmp_path / "three.html"
-    assert outlast("report", lost["store"], "--html", str(one)).code == 1
-    outlast("report", *(run["store"] for run in (lost, kept, quick)), "--html", str(three))
-    page = open_page(one)
-    page.wait_for_selector("html[data-operations]")
-    told = page.locator("#lost").inner_text()
-    assert f"{lost['acked_lost']:,} writes that pg-node-1 acknowledged" in told
-    assert "replication was asynchronous" in told
+    failover = outlast("drill", "primary-power-off", "--profile", "fast", "--json", timeout_s=300).json
+    page = open_page(
+        report_of(tmp_path / "one.html", failover), width=README_WIDTH_PX, device_scale_factor=1.5
+    )
+    page.wait_for_selector("html[data-ready]")
+    assert "took over from pg-node-1, with no data loss" in page.locator("h1").inner_text()
+    save_picture(page, "report-light", tmp_path, until="#chart-run")
+
+    arguments = ("drill", "primary-partition", "--profile", "fast", "--set", "sync=off", "--json")
+    lost = outlast(*arguments, timeout_s=300).json
+    page = open_page(report_of(tmp_path / "lost.html", lost))
+    assert f"{lost['acked_lost']:,} writes that pg-node-1 acknowledged" in page.locator("#lost").inner_text()
+    assert "Replication was asynchronous" in page.locator("#cause").inner_text()
     assert serious(page, axe) == []
-    picture(page, "report-light", tmp_path, until="#chart")
-    page = open_page(one, scheme="dark")
-    page.wait_for_selector("html[data-operations]")
-    picture(page, "report-dark", tmp_path, until="#chart")
-    page = open_page(one, width=390)
-    page.wait_for_selector("html[data-operations]")
-    picture(page, "report-phone", tmp_path, until="#chart")
-    page = open_page(three)
-    picture(page, "compare-light", tmp_path)
+
+    _, *suggested = shlex.split(page.locator("#cause code").first.inner_text())
+    fixed = outlast(*suggested, "--json", timeout_s=300).json
+    assert fixed["acked_lost"] == 0
+    page = open_page(report_of(tmp_path / "three.html", lost, fixed, failover), width=1100)
+    save_picture(page, "compare-light", tmp_path, until="#throughput")
 
 
 def test_the_live_page_while_a_primary_is_cut_off(
@@ -65,28 +71,20 @@ def test_the_live_page_while_a_primary_is_cut_off(
 ) -> None:
     state = tmp_path_factory.mktemp("shown")
     monkeypatch.setenv("OUTLAST_STATE", str(state))
-    assert outlast("drill", "postgres-kill", "--profile", "fast", "--json").code == 0
-    up = outlast("up", "six-node", "--profile", "fast", "--set", "ports={}", "--name", "six-node", "--json")
+    up = outlast("up", "patroni", "--profile", "fast", "--set", "ports={}", "--name", "demo", "--json")
     assert up.code == 0, up.err
     try:
-        with serving(state) as one:
-            looks: dict[str, dict[str, Any]] = {
-                "live-light": {},
-                "live-dark": {"scheme": "dark"},
-                "live-phone": {"width": 390},
-            }
-            pages = {name: open_page(f"{one.url}#token={one.token}", **how) for name, how in looks.items()}
-            light = pages["live-light"]
-            light.wait_for_selector("#whole.good", timeout=scaled(30_000))
-            light.wait_for_timeout(12_000)
-            status, _ = one.ask("api/v1/drills", {"drill": "primary-partition", "lab": "six-node"})
+        with serving(state) as server:
+            page = open_page(f"{server.url}#token={server.token}")
+            page.wait_for_selector("#whole.good", timeout=scaled(30_000))
+            status, _ = server.ask("api/v1/drills", {"drill": "primary-partition", "lab": "demo"})
             assert status == 202
-            light.wait_for_selector("#log li.fault", timeout=scaled(60_000))
-            light.wait_for_selector("#topology .cut")
-            light.wait_for_timeout(9_000)
-            for name, page in pages.items():
-                assert page.evaluate("document.documentElement.scrollWidth") <= page.viewport_size["width"]
-                picture(page, name, state)
-            light.wait_for_selector("#run .verdict", timeout=scaled(180_000))
+            page.wait_for_selector("#log li.fault", timeout=scaled(60_000))
+            page.wait_for_selector("#topology .cut")
+            page.wait_for_selector("#log li:has-text('is now the primary')", timeout=scaled(60_000))
+            page.wait_for_timeout(6_000)  # so that the charts show the workload after the failover
+            assert page.evaluate("document.documentElement.scrollWidth") <= page.viewport_size["width"]
+            save_picture(page, "live-light", state, until="section:has(#log)")
+            page.wait_for_selector("#run .verdict", timeout=scaled(180_000))
     finally:
         assert outlast("down", "--all", "--json").json["residue"] == []

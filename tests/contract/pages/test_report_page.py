@@ -241,6 +241,7 @@ def test_an_op_that_fits_nowhere_is_drawn_among_the_others(open_page: OpenPage, 
     page = open_page(tmp_path / "run.html")
     culprit = page.locator(".intervals .culprit")
     assert culprit.count() == 1
+    assert culprit.bounding_box()["width"] > 100
     assert "read 1 (cannot be linearized)" in culprit.inner_text()
 
 
@@ -261,6 +262,8 @@ def test_several_runs_stand_side_by_side(open_page: OpenPage, axe: str, tmp_path
     assert "profile fast" in page.locator("#runs").inner_text()
     page = open_page(tmp_path / "both.html", width=390)
     assert page.evaluate("document.documentElement.scrollWidth") <= 390
+    figure = page.locator("#run-1-two_writers_s").bounding_box()
+    assert figure["x"] + figure["width"] <= 390
     assert serious(page, axe) == []
 
 

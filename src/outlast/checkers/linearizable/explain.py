@@ -41,8 +41,8 @@ def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
     left = " or ".join(states[:4]) + (" or …" if len(states) > 4 else "")
     did = describe(ops, number, automaton.calls[search.calls[blocked]])
     message = (
-        f"{where}op {number} cannot be linearized: {did}, but every order of the {plural(returned, 'operation')} "
-        f"that completed before it leaves the state {left}"
+        f"{where}op {number} cannot be linearized: {did}, but after {plural(returned, 'earlier operation')} "
+        f"the state must be {left}"
     )
     return Evidence(
         message,

@@ -182,7 +182,7 @@ def _kinds(kept: list[ComparedRun]) -> tuple[str, list[str]]:
     names = list(dict.fromkeys(name for split in parts for name in split))
     common = [name for name in names if len({split.get(name) for split in parts}) == 1]
     apart = [", ".join(text for name, text in split.items() if name not in common) for split in parts]
-    return ", ".join(parts[0][name] for name in common), [label or "same configuration" for label in apart]
+    return ", ".join(parts[0][name] for name in common), [label or parts[0]["drill"] for label in apart]
 
 
 def _spread(name: str, runs: list[RunReport], kinds: list[str]) -> Spread | None:

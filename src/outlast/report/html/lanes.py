@@ -200,7 +200,8 @@ def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
 def lock_lanes(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
     """Return who held the leader's lock, and which member led the consensus store, as far as it was seen."""
     lanes = []
-    named = {"Leader lock": lock_stretches(data.history, data.end_s)}
+    lock_name = "Leader lock" if data.roles == DATABASE_ROLES else "Leader"
+    named = {lock_name: lock_stretches(data.history, data.end_s)}
     members = store_leaders(data.history, data.end_s)
     named["DCS leader"] = members
     for name, held in named.items():

@@ -74,7 +74,7 @@ def story(
         *_losses(losses),
         *_writers(history, writers),
         *_outages(history),
-        *_lock(history, end_s),
+        *(_lock(history, end_s) if names == DATABASE_ROLES else ()),
         *_final(history, losses, end_s),
     ]
     roles = sorted(
