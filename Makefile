@@ -9,7 +9,7 @@ BIN    := $(VENV)/bin
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install dev systems kubernetes-programs demo lint check test test-all test-kubernetes proof flakes docs dist clean
+.PHONY: help install dev systems kubernetes-programs demo lint check test test-all test-kubernetes proof flakes docs pictures dist clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -98,6 +98,9 @@ flakes: dev ## repeat a test and give its rate of failure: make flakes TEST=test
 docs: dev ## the documentation as a site: build/site/index.html
 	@$(BIN)/python tools/docs_site.py
 	@$(BIN)/zensical build --strict --clean
+
+pictures: dev ## regenerate docs/pictures from real runs (about 5 minutes)
+	@OUTLAST_PICTURES=docs/pictures $(PYTEST) -m slow tests/contract/pages/test_pictures.py
 
 dist: dev ## sdist and wheel into dist/, checked
 	@rm -rf dist

@@ -19,7 +19,7 @@ from outlast.report.suite_report import SuiteReport
 def test_a_cell_shows_the_downtime_that_the_driver_added(
     open_page: Callable[..., Any], tmp_path: Path
 ) -> None:
-    score = Score("libpq-hardened", 1200, 22.0, 0.4, True)
+    score = Score("libpq-hardened", 1200, 22.0, 0.4, True, 0, 0.0, {}, 0, 0, 0, 0)
     evidence = (Evidence("", (), {"score": asdict(score)}),)
     run = run_of(
         "drivers-crash", "pass", CheckResult(Reconnect.name, Verdict.PASS, "", 0.4, 5.0, evidence=evidence)

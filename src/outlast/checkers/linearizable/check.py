@@ -146,7 +146,7 @@ def _passed(ops: Ops, decision: Decision | None, races: list[_Race]) -> str:
     if races or not how:
         how.append(f"{sum(race.history.search.steps for race in races)} configurations searched")
     return (
-        f"linearizable: {plural(np.count_nonzero(acked), 'acknowledged operation')} on {plural(count, 'object')}, "
+        f"linearizable: {plural(int(acked.sum()), 'acknowledged operation')} on {plural(count, 'object')}, "
         f"{', '.join(how)}"
     )
 
