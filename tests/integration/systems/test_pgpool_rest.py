@@ -79,7 +79,7 @@ def test_a_promotion_that_leaves_two_primaries_is_no_success(monkeypatch: pytest
     api = Api(FakePool(fences=False))
     code, error = api.ask("POST", "/nodes/1/promote")
     assert code == 504
-    assert "nodes [0, 1] take writes" in str(error["error"])
+    assert "the writable nodes are [0, 1]" in str(error["error"])
     assert api.ask("GET", "/status")[1]["primary"] is None
 
 
@@ -94,7 +94,7 @@ def test_attach_and_detach_act_once_and_refuse_what_would_harm(api: Api) -> None
     api.pool.down, api.pool.writable = set(), {0, 1}
     code, error = api.ask("POST", "/nodes/0/attach")
     assert code == 409
-    assert "beside another node" in str(error["error"])
+    assert "and so does another node" in str(error["error"])
 
 
 def test_the_last_node_is_not_detached(api: Api) -> None:
@@ -147,7 +147,7 @@ def test_stop_ends_it_and_everything_after_says_so(api: Api) -> None:
     ):  # fmt: skip
         code, error = api.ask(method, path)
         assert code == 503, path
-        assert "does not answer" in str(error["error"])
+        assert "is not responding" in str(error["error"])
     assert api.ask("GET", "/status")[1]["running"] is False
 
 

@@ -167,7 +167,7 @@ class Balancer:
             if candidate.pool.number == number:
                 return candidate
         known = ", ".join(str(backend.pool.number) for backend in backends)
-        raise ApiError(404, f"there is no node {number}", f"nodes: {known}")
+        raise ApiError(404, f"node {number} does not exist", f"use one of these node IDs: {known}")
 
     async def is_running(self) -> bool:
         """Return whether Pgpool-II answers."""
@@ -203,12 +203,14 @@ class Balancer:
         async with self._acting:
             backend = await self.backend(number)
             if not backend.server.running:
-                raise ApiError(409, f"{backend.name} does not answer: clients led to it would fail")
+                raise ApiError(409, f"cannot attach {backend.name}: the server is not responding")
             if backend.server.writable and any(
                 other.server.writable and other is not backend for other in await self.backends()
             ):
                 raise ApiError(
-                    409, f"{backend.name} takes writes beside another node", "make it follow that first"
+                    409,
+                    f"cannot attach {backend.name}: it accepts writes, and so does another node",
+                    "make it a standby of the current primary first",
                 )
             if backend.pool.attached:
                 return False
@@ -229,7 +231,7 @@ class Balancer:
             if not backend.pool.attached:
                 return False
             if not any(other.pool.attached and other.pool.number != number for other in backends):
-                raise ApiError(409, f"{backend.name} is the last node that clients are led to")
+                raise ApiError(409, f"cannot detach {backend.name}: it is the last attached node")
             if not backend.server.writable:
                 await self._detach_standby(backend)
                 return True
@@ -237,7 +239,7 @@ class Balancer:
             await self._until(
                 lambda: self._one_leads(lambda leader: leader != number),
                 MOVE_TIMEOUT_S,
-                "another node to lead",
+                "another node to become the primary",
             )
             await self._settle({other.pool.number for other in backends if other.pool.attached})
             return True
@@ -247,18 +249,22 @@ class Balancer:
         async with self._acting:
             backend = await self.backend(number)
             if backend.server.writable:
-                raise ApiError(409, f"{backend.name} is the primary already")
+                raise ApiError(409, f"{backend.name} is already the primary")
             if not backend.server.running:
-                raise ApiError(409, f"{backend.name} does not answer")
+                raise ApiError(409, f"cannot promote {backend.name}: the server is not responding")
             if not backend.pool.attached:
-                raise ApiError(409, f"{backend.name} is {backend.pool.status}", "attach it first")
+                raise ApiError(
+                    409,
+                    f"cannot promote {backend.name}: its status is {backend.pool.status}",
+                    "attach the node first",
+                )
             before = {other.pool.number for other in await self.backends() if other.pool.attached}
             start = now_ns()
             await self._asked(self._pcp.promote(number, switchover=True))
             await self._until(
                 lambda: self._one_leads(lambda leader: leader == number),
                 MOVE_TIMEOUT_S,
-                f"{backend.name} alone to take writes",
+                f"{backend.name} to become the only primary",
             )
             took_s = round(seconds_between(start, now_ns()), 3)
             await self._settle(before)
@@ -269,16 +275,20 @@ class Balancer:
         async with self._acting:
             backend = await self.backend(number)
             if (await self.settings()).get("recovery_1st_stage_command", "") in _OFF:
-                raise ApiError(409, "recovery_1st_stage_command is empty", f"outlast reseed {backend.name}")
+                raise ApiError(
+                    409,
+                    "cannot run online recovery: recovery_1st_stage_command is not set",
+                    f"rebuild the node with `outlast reseed {backend.name}` instead",
+                )
             leading = [
                 other
                 for other in await self.backends()
                 if other.pool.role == "primary" and other.server.writable
             ]
             if not leading:
-                raise ApiError(409, f"there is no primary to rebuild {backend.name} from")
+                raise ApiError(409, f"cannot rebuild {backend.name}: the cluster has no primary")
             if leading[0].pool.number == number:
-                raise ApiError(409, f"{backend.name} is the primary: it is what others are rebuilt from")
+                raise ApiError(409, f"cannot rebuild {backend.name}: it is the primary")
             if backend.pool.attached:
                 await self._detach_standby(backend)
             await self._asked(self._pcp.recover(number))
@@ -299,9 +309,9 @@ class Balancer:
             await self._asked(self._pcp.stop(mode))
 
             async def runs() -> str:
-                return f"{len(left)} processes run" if (left := await self._process.pids()) else ""
+                return f"processes still running: {len(left)}" if (left := await self._process.pids()) else ""
 
-            await self._until(runs, STOP_TIMEOUT_S, "Pgpool-II to end")
+            await self._until(runs, STOP_TIMEOUT_S, "Pgpool-II to exit")
 
     async def rotate_log(self) -> str:
         """Have Pgpool-II begin a new log; returns where the old one is, below its host's folder."""
@@ -317,7 +327,10 @@ class Balancer:
                 return False
             if settings.get("memqcache_method") == _MEMCACHED:
                 raise ApiError(
-                    501, "the cache is in memcached, which a restart leaves as it is", "flush memcached"
+                    501,
+                    "cannot clear the query cache: it is stored in memcached, which a Pgpool-II restart does "
+                    "not flush",
+                    "flush memcached directly",
                 )
             await self._asked(self._process.restart(watchdog=await self.watchdog() is not None))
             return True
@@ -329,7 +342,9 @@ class Balancer:
                 return False
             if not self._process.has_peers():
                 raise ApiError(
-                    501, "Pgpool-II starts no watchdog without peers", "outlast up pgpool-watchdog has three"
+                    501,
+                    "cannot start the watchdog: it requires more than one Pgpool-II instance",
+                    "start a cluster with three instances: `outlast up pgpool-watchdog`",
                 )
             await self._asked(self._process.restart(watchdog=on))
             return True
@@ -349,14 +364,16 @@ class Balancer:
             return await call
         except (ClusterError, HostError) as error:
             if await self.is_running():
-                raise ApiError(502, f"Pgpool-II refused: {error.message}") from error
+                raise ApiError(502, f"Pgpool-II rejected the request: {error.message}") from error
             raise ApiError(
-                503, f"Pgpool-II on {self.name} does not answer: {error.message}", "outlast logs says more"
+                503,
+                f"Pgpool-II on {self.name} is not responding: {error.message}",
+                "run `outlast logs` for details",
             ) from error
 
     async def _is_attached(self, number: int, wanted: bool) -> str:
         backend = await self.backend(number)
-        return "" if backend.pool.attached == wanted else f"Pgpool-II has it {backend.pool.status}"
+        return "" if backend.pool.attached == wanted else f"the backend status is {backend.pool.status}"
 
     async def _one_leads(self, wanted: Callable[[int], bool]) -> str:
         """Say what keeps exactly one server, the wanted, from taking writes and being known for it."""
@@ -365,7 +382,7 @@ class Balancer:
         believed = [backend.pool.number for backend in backends if backend.pool.role == "primary"]
         if len(writable) == 1 and wanted(writable[0]) and believed == writable:
             return ""
-        return f"nodes {writable} take writes, and Pgpool-II takes {believed} for the primary"
+        return f"the writable nodes are {writable}, and Pgpool-II reports {believed} as the primary"
 
     async def _settle(self, numbers: set[int]) -> None:
         """Wait, within bounds, until Pgpool-II has had the others follow and attached them again.
@@ -376,10 +393,10 @@ class Balancer:
 
         async def unmet() -> str:
             attached = {backend.pool.number for backend in await self.backends() if backend.pool.attached}
-            return "" if numbers <= attached else f"{numbers - attached} are detached"
+            return "" if numbers <= attached else f"nodes still detached: {sorted(numbers - attached)}"
 
         with contextlib.suppress(ApiError):
-            await self._until(unmet, SETTLE_TIMEOUT_S, "the others to follow")
+            await self._until(unmet, SETTLE_TIMEOUT_S, "the standbys to follow the new primary")
 
     async def _until(self, unmet: Callable[[], Awaitable[str]], timeout_s: float, what: str) -> None:
         deadline = scaled_deadline_ns(timeout_s)
@@ -392,6 +409,8 @@ class Balancer:
                 return
             if now_ns() > deadline:
                 raise ApiError(
-                    504, f"asked, and waited {scaled(timeout_s):g} s for {what}; last seen: {last}"
+                    504,
+                    f"the request was sent, but timed out after {round(scaled(timeout_s), 2):g} s waiting for "
+                    f"{what}; last seen: {last}",
                 )
             await asyncio.sleep(POLL_S)
