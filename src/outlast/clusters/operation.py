@@ -233,7 +233,7 @@ async def restart_all(
     for name in others:
         known_member(cluster, name)
     if len(others) < len(members) and not isinstance(cluster, Restartable):
-        raise UnavailableError(f"{cluster.spec.system} cannot restart a server on demand")
+        raise UnavailableError(f"{cluster.spec.system} does not support restarting a server on request")
     primary = (await cluster.view()).primary
     order = sorted(members, key=lambda name: (name in nodes, (name == primary) is not primary_first))
     for name in order:

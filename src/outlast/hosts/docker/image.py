@@ -42,7 +42,7 @@ async def machine_image() -> str:
     layer = _layer(Path("/"))
     name = f"machine-{hashlib.sha256(layer).hexdigest()[:12]}"
     whole = f"{REPOSITORY}:{name}"
-    if not await ask("looking for the image", lambda daemon: daemon.images(whole)):
+    if not await ask("listing images", lambda daemon: daemon.images(whole)):
         progress = await ask(
             f"image {whole}",
             lambda daemon: daemon.import_image_from_data(

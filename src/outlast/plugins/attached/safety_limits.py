@@ -131,7 +131,9 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
 
 def _hold(key: str, value: float, limit: float | None) -> None:
     if limit is not None and value > limit:
-        raise AbortedError(f"aborted: the run reached {round(value, 3):g}, but {key} is {limit:g}")
+        raise AbortedError(
+            f"aborted: a safety limit was exceeded ({key} is {limit:g}, and the run reached {round(value, 3):g})"
+        )
 
 
 async def _usage(cluster: AttachedServers, node: str) -> tuple[float, float]:

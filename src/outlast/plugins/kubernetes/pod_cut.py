@@ -75,7 +75,8 @@ class PodCut(EphemeralFault):
             raise HostError(f"{held.pod.name} cannot connect to {', '.join(sorted(dcs))}")
         if not held.before:
             raise HostError(
-                f"{held.pod.name} already cannot reach any of the peers that the fault would cut it off from"
+                f"cannot test the partition: {held.pod.name} cannot reach any of the selected peers even before the "
+                "fault"
             )
         await held.do(self._action(action, held.pod, links))
         held.upkeep = asyncio.create_task(self._follow(held, action, injection, links))

@@ -27,7 +27,8 @@ class HookFault(SteppedFault):
         """Make sure that the proof can fail."""
         if (await self._proof(target)).bit:
             raise HostError(
-                f"the prove command of {self.name} already succeeds for {target}, before the fault is injected"
+                f"the prove command of {self.name} succeeds for {target} even before the fault is injected, so it "
+                "cannot confirm the fault"
             )
         hook = self._hook(target)
         return MachineAction(HERE, [self.command(hook.inject, target)], [self.command(hook.heal, target)])

@@ -37,7 +37,7 @@ class CarriedCut(SteppedFault):
         if reason := self.machines.lacks(filters=True):
             return reason
         if self.name == "net_partition" and self.attached.manager != "none" and not self.attached.dcs:
-            return "the cluster file must give the address of etcd or the monitor, for example `dcs: [10.0.0.5:2379]`"
+            return "the cluster file must specify the address of etcd or the monitor, such as `dcs: [10.0.0.5:2379]`"
         return None
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
@@ -82,7 +82,7 @@ class CarriedCut(SteppedFault):
         action.before = {peer: action.before[peer] for peer in reached}
         if not reached:
             raise HostError(
-                f"{target} already cannot reach any of the peers that the fault would cut it off from"
+                f"cannot test the partition: {target} cannot reach any of the selected peers even before the fault"
             )
         return action
 

@@ -105,13 +105,15 @@ def _started(project: LoadedProject, draft: Draft) -> list[Classified]:
     for container in containers:
         profiles = [str(profile) for profile in as_list(container.service.get("profiles"))]
         if not container.copies:
-            draft.leave_out(container.at, "it has no replicas")
+            draft.leave_out(container.at, "the service is scaled to zero replicas")
         elif profiles and not active & {"*", *profiles}:
             waiting[container] = profiles[0]
-            draft.leave_out(container.at, f"Compose starts it only with the profile {shown(profiles[0])}")
+            draft.leave_out(
+                container.at, f"Compose starts this service only with the profile {shown(profiles[0])}"
+            )
         elif not container.service.keys() & {"image", "build"}:
             raise container.at.error(
-                "has neither an image nor a build",
+                "the service has neither an image nor a build section",
                 hint="if this file overrides another, pass that file first",
             )
     members = classify(

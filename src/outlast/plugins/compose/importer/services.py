@@ -28,7 +28,7 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
     """Take the first container of a kind as the lab's service, with the configuration that it gets."""
     container = containers[0]
     name = draft.service(kind, container.name, container.at)
-    draft.accept(container.at, f"a service of kind {kind}")
+    draft.accept(container.at, f"the {kind} service")
     for other in containers[1:]:
         draft.change(other.at, f"the lab runs only one {kind} service, {name}")
     if kind in PROXIES:
