@@ -85,7 +85,7 @@ def validate_checks(drill: DrillSpec) -> None:
     for name in drill.checks:
         if name not in LIMITS:
             hint = f"choose from: {', '.join(LIMITS)}"
-            raise ConfigError(f"there is no check {name}", file=file, key=f"checks.{name}", hint=hint)
+            raise ConfigError(f"unknown check {name}", file=file, key=f"checks.{name}", hint=hint)
     if lacking := not_installed(drill):
         hint = "install the plugin that provides it"
         raise ConfigError(f"the {lacking[0]} is not installed", file=file, key="workload", hint=hint)

@@ -60,7 +60,7 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
     for name, workload in drill.workload.items():
         if name not in WORKLOADS:
             raise ConfigError(
-                f"there is no workload {name}",
+                f"unknown workload {name}",
                 file=f"drill {drill.name}",
                 key="workload",
                 hint=did_you_mean(name, sorted(WORKLOADS)),
@@ -130,7 +130,9 @@ def prepare_drill(
         WORKLOADS[name].check_access(cluster, route)
     for need in drill.needs:
         if not isinstance(cluster, CAPABILITIES[need]):
-            raise UnavailableError(f"{drill.name} needs {need}, which {cluster.spec.system} lacks")
+            raise UnavailableError(
+                f"{drill.name} requires {need}, which {cluster.spec.system} does not support"
+            )
     check_restorable(drill, cluster)
     check_timeline_fits(drill, cluster, first_primary)
     return PreparedDrill(

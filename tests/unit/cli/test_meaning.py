@@ -18,11 +18,11 @@ DRILL = "duration: 3s\nworkload: {append: {}}\n"
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("duration: 3s\nworkload: {none: {}}\n", "there is no workload none"),
+        ("duration: 3s\nworkload: {none: {}}\n", "unknown workload none"),
         ("duration: 3s\nworkload: {append: {clints: 2}}\n", "clints: unknown setting for this workload"),
         (DRILL + "timeline: [{at: 1s, fault: none, on: primary}]\n", "unknown fault none"),
         (DRILL + "timeline: [{at: 1s, fault: host_frozen, on: primary, params: {x: 1}}]\n", "x"),
-        (DRILL + "checks: {none: 1}\n", "there is no check none"),
+        (DRILL + "checks: {none: 1}\n", "unknown check none"),
         (DRILL + "needs: [none]\n", "unknown capability none"),
         (DRILL + "cluster: {sync: none}\n", "must be one of off, on, strict, quorum"),
     ],

@@ -83,7 +83,7 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} primary, heal: 30s", "", "timeline.0.heal: the fault would be healed at 31 s"),
         (f"{KILL} one-standby, heal: after_failover", "", "would be healed at once"),
         (f"{KILL} all, heal: after_failover", "", "no other node is left"),
-        (f"{KILL} primary", "needs: [has-monitor]", "needs has-monitor, which patroni lacks"),
+        (f"{KILL} primary", "needs: [has-monitor]", "requires has-monitor, which patroni does not support"),
         (f"{KILL} primary", "route: pgpool", "has no pgpool route"),
         (f"{KILL} primary", "workload: log", "route log-primary, which patroni does not provide"),
         (f"{KILL} primary", "checks: {restorable: true}", "requires a WAL archive"),

@@ -23,12 +23,12 @@ def drill(workload: str, **values: Any) -> DrillSpec:
 
 
 def test_a_workload_that_does_not_exist_is_refused_before_there_is_a_lab() -> None:
-    with pytest.raises(ConfigError, match="no workload no-such"):
+    with pytest.raises(ConfigError, match="unknown workload no-such"):
         plan_drill(drill("no-such"), None)
 
 
 def test_a_check_that_does_not_exist_is_refused_with_those_that_do() -> None:
-    with pytest.raises(ConfigError, match="no check no_such") as caught:
+    with pytest.raises(ConfigError, match="unknown check no_such") as caught:
         plan_drill(drill("append", checks={"no_such": 1}), None)
     assert "acked_lost" in (caught.value.hint or "")
 

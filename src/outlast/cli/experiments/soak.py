@@ -130,7 +130,7 @@ async def soak(options: SoakOptions) -> int:
     under one second.
     """
     if options.system is not None and options.config is not None:
-        raise click.UsageError("--system and --config say the same: give one")
+        raise click.UsageError("--system and --config are synonyms; use only one of them")
     times = SoakTimes.asked(options.duration, options.failover_interval, options.validation_interval)
     spec = await _cluster(options, times)
     with _Progress() as progress, Diary(options.log_dir, len(spec.nodes), progress.above) as diary:
