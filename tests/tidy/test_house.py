@@ -72,3 +72,11 @@ def test_nothing_in_the_tree_names_a_machine_of_ours() -> None:
             text = path.read_text(errors="replace")
             for place in ("/root/", "/work/"):
                 assert place not in text, f"{name} names {place}"
+
+
+def test_every_page_that_the_code_names_exists() -> None:
+    named = subprocess.run(
+        ["git", "grep", "-ohIE", r"\bdocs/[A-Za-z_/-]+\.md", "--", ":!tests/support/released"],
+        cwd=ROOT, capture_output=True, text=True, check=False,
+    ).stdout.split()  # fmt: skip
+    assert [name for name in sorted(set(named)) if not (ROOT / name).exists()] == []

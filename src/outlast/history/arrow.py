@@ -1,6 +1,6 @@
 """Arrow arrays from numpy's and back, with nulls: what nanoarrow and arro3 leave to their users.
 
-Two small libraries do what pyarrow would (docs/adr/what-an-install-brings.md): nanoarrow makes arrays and writes and
+Two small libraries do what pyarrow would (see the design notes): nanoarrow makes arrays and writes and
 reads streams, arro3 the compressed files and CSV. They hand arrays to each other through Arrow's C data interface.
 """
 

@@ -85,7 +85,7 @@ IN_TEST_ALL: dict[str, Callable[[str, str], bool]] = {
 
 
 async def shorten_keepalive(cluster: Cluster) -> None:
-    """A WAL receiver whose primary dies during the handshake waits for TCP keepalive: docs/track-record.md."""
+    """A WAL receiver whose primary dies during the handshake waits for TCP keepalive."""
     files = [f"/proc/sys/net/ipv4/tcp_keepalive_{name}" for name in ("time", "intvl")]
     for node in cluster.spec.nodes:
         write = Program("tee", ["tee", *files], "log/tee.log")

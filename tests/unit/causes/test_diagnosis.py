@@ -156,9 +156,7 @@ def test_every_report_of_a_stored_run_has_the_cause_then_the_lines_then_the_reme
     terminal = io.StringIO()
     print_run(Console(file=terminal, width=300), report)
     write_page(tmp_path / "run.html", [(stored, tmp_path)])
-    page = (
-        (tmp_path / "run.html").read_text().partition('<section id="cause">')[2].partition("</section>")[0]
-    )
+    page = (tmp_path / "run.html").read_text().partition('<section id="cause">')[2].partition("</section>")[0]
     failure = ElementTree.fromstring(junit([report])).findtext(".//failure")
     checks = terminal.getvalue().partition("\nChecks\n")[2]
     for text in (checks, page, str(failure), json.dumps(report.to_document()["checks"])):

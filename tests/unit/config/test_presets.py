@@ -1,4 +1,4 @@
-"""The presets and drills that come with Outlast say what the founding documents say."""
+"""The bundled presets and drills have their documented values."""
 
 import pytest
 

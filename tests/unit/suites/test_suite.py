@@ -38,7 +38,7 @@ def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:
     for name in suite_names():
         suite = load_suite(name)
         assert suite.drills or suite.checks, name
-        assert suite.title, f"{name} has no title: see docs/suites.md"
+        assert suite.title, f"{name} has no title"
         assert all(load_drill(drill).name == drill for drill in suite.drills)
         assert len({*suite.drills, *(check.name for check in suite.checks)}) == len(suite.drills) + len(
             suite.checks

@@ -1,4 +1,4 @@
-"""Which anomalies each consistency level rules out; docs/checkers.md has the table.
+"""Which anomalies each consistency level rules out; docs/reference/consistency-models.md has the table.
 
 repeatable-read is Adya's PL-2.99, not SQL's: every cycle of item dependencies is out, and since our reads
 name their keys, every cycle we find is one. read-uncommitted and read-committed are his PL-1 and PL-2,

@@ -1,4 +1,4 @@
-"""What the names of anomalies mean, once for reports and docs/checkers.md."""
+"""What the names of anomalies mean, once for reports and docs/reference/consistency-models.md."""
 
 from __future__ import annotations
 

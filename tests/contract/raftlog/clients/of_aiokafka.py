@@ -20,7 +20,7 @@ async def consume(bootstrap: str, topic: str, group: str, **settings: str) -> No
             for messages in (await consumer.getmany(timeout_ms=200)).values():
                 for message in messages:
                     print(message.value.decode(), flush=True)
-        await consumer.commit()  # else it never stops when its coordinator died a moment ago: docs/raftlog.md
+        await consumer.commit()  # else it never stops when its coordinator died a moment ago
 
 
 async def produce(bootstrap: str, topic: str) -> None:
