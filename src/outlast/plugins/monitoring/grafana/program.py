@@ -6,6 +6,7 @@ Sources: Grafana's conf/defaults.ini, and the start scripts in its packaging dir
 from __future__ import annotations
 
 import secrets
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -77,7 +78,7 @@ def find(spec: ClusterSpec) -> GrafanaInstall | None:
 
 def configuration(folder: Path, address: str, password: str, first_dashboard: str) -> str:
     """Return grafana.ini. Anyone may view the dashboards, and only the administrator may change anything."""
-    sections = {
+    sections: dict[str, Mapping[str, object]] = {
         "paths": {
             "data": folder / "data",
             "logs": folder / "log",
