@@ -18,7 +18,7 @@ from outlast.errors import ConfigError
 MONITOR: Final = "monitor"
 SERVICES_MAX: Final = 32
 _IMAGE: Final = re.compile(r'(?<!\S)(image(?!\s+"pgaf:current")|image-target|bind-source)(?!\S)')
-_MANUAL: Final = "see docs/systems/pg_auto_failover.md for the supported syntax"
+_MANUAL: Final = f"for the supported syntax, see {Path(__file__).with_name('grammar.lark')}"
 
 
 @dataclass(frozen=True, slots=True)
