@@ -66,7 +66,7 @@ def test_a_format_is_guessed_and_said(tmp_path: Path, capsys: pytest.CaptureFixt
     path.write_text("r(1,0,1,1)\nw(1,1,1,1)\nr(1,0,2,2)\nw(1,2,2,2)\n")
     assert run(["check", str(path)]) == 1
     captured = capsys.readouterr()
-    assert "read as plume, judged as rw-register" in captured.err
+    assert "read as plume, checked against the rw-register model" in captured.err
     assert "lost-update" in captured.out
     assert run(["check", str(path), "--json", "--consistency", "read-committed"]) == 0
     said = json.loads(capsys.readouterr().out)

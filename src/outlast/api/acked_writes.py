@@ -25,7 +25,7 @@ def values_query(query: str | None, table: str | None, column: str | None) -> sq
         columns = sql.SQL("*") if column is None else sql.Identifier(column)
         return sql.SQL("SELECT {} FROM {}").format(columns, sql.Identifier(*table.split(".")))
     raise ConfigError(
-        "specify where the committed values are stored",
+        "missing argument: specify the table or query that contains the committed values",
         hint='pass table="orders" and column="id", or query="SELECT ..."',
     )
 

@@ -47,7 +47,7 @@ class AttachedHandle(OwnCluster):
             attached = reached = self._attached
         else:
             raise ConfigError(
-                f"the cluster {self.name} is not open", hint="use the cluster inside its 'with' block"
+                f"not connected to the cluster {self.name}", hint="use the cluster inside its 'with' block"
             )
         route = conninfo_to_dict(reached.clients) if reached.clients != attached.clients else {}
         return ConnectionInfo(

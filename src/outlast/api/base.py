@@ -203,7 +203,7 @@ class ClusterHandle(ABC):
             AssertionError: Values are missing or duplicated. The message lists them.
         """
         if acknowledged is None:
-            raise ConfigError("pass the values that your application committed")
+            raise ConfigError("missing argument: pass the values that your application committed")
         wanted = values_query(query, table, column)
         values = list(acknowledged)
         self.wait_until("healthy")

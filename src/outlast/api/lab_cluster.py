@@ -234,7 +234,7 @@ class OwnCluster(ClusterHandle):
 
     def _inject(self, injected: Injected) -> None:
         injections = self._injections
-        assert injections is not None, "the cluster is up"
+        assert injections is not None, "the cluster has not been started"
 
         async def inject() -> OpenInjection:
             self._before_fault = (await self._view()).primary
@@ -382,9 +382,9 @@ class OwnCluster(ClusterHandle):
         )
         running = lookup.reload(self.running)
         injections = self._injections
-        assert injections is not None, "the cluster is up"
+        assert injections is not None, "the cluster has not been started"
         if any(recording.is_running for recording in self.recordings):
-            raise ConfigError("a recording is already running", hint="stop it first")
+            raise ConfigError("a recording is already running", hint="stop the current recording first")
         made = Recording(self._runner, running, injections, drill)
         self.recordings.append(made)
         return made

@@ -181,7 +181,7 @@ class Recording:
         """
         given = [text for text in (action, words) if text is not None]
         if len(given) != 1:
-            raise TypeError("operator_acts() takes one description of the action")
+            raise TypeError("operator_acts() takes exactly one argument, a description of the action")
         if self.is_running and self._hand is not None and self._hand.operator_acted is not None:
             self._hand.operator_acted(given[0])
 

@@ -71,7 +71,7 @@ class LimitDefinition:
 
     def __post_init__(self) -> None:
         if self.at_least and self.adds_up:
-            raise ValueError(f"{self.name}: only a maximum can be summed across workloads")
+            raise ValueError(f"{self.name}: a limit can be summed across workloads only if it is a maximum")
 
     @property
     def direction(self) -> str | None:
@@ -310,7 +310,7 @@ class _Checks(Registry[CheckDefinition]):
             if limits.setdefault(check.key, check.limit) != check.limit:
                 problem = f"another check already defines the limit {check.key}"
             elif check.make is None and check.limit is not None:
-                problem = "it has a limit but no checker"
+                problem = "the check defines a limit but has no checker"
             else:
                 sound.append((name, check))
                 continue

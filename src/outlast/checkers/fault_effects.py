@@ -40,7 +40,7 @@ class FaultEffects:
         for spoiled, what in (
             (unhealed, "could not be healed"),
             (ineffective, "did not take effect"),
-            (leaked, "stopped working too early"),
+            (leaked, "ended earlier than planned"),
         ):
             if spoiled:
                 summary = f"{len(spoiled)} of {plural(count, 'fault')} {what}, so the run proves nothing"

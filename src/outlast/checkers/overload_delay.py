@@ -114,7 +114,11 @@ def _too_many_failed(
     during = Overload(overload.lateness, history.start_ns, history.end_ns, overload.starved)
     share = unsent + during.delay_s(work_s, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX) / load_s
     missed_share = missed / len(history.ops) if check.slowed is Slowed.ERRORS else missed
-    return f"it can have made at most {share:.1%} of the operations fail" if missed_share > share else ""
+    return (
+        f"it accounts for the failure of at most {share:.1%} of the operations"
+        if missed_share > share
+        else ""
+    )
 
 
 def _never_back(overload: Overload, history: History) -> str:

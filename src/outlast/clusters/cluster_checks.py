@@ -80,7 +80,7 @@ async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
         wrong.append(
             (
                 CheckState.BAD,
-                f"port {port.port} ({port.name}) should be served by the lab, but is held by {who}",
+                f"port {port.port} ({port.name}) is assigned to the lab, but is in use by {who}",
                 remedy,
             )
         )

@@ -17,7 +17,9 @@ _ALWAYS_HELD: Final = ("name", "system", "nodes", "dcs", "services", "subnet", "
 _NO_PLACE: Final = "the exported files have no equivalent setting"
 _REASONS: Final = {
     **dict.fromkeys(("dataset", "dataset_rows", "sample_rows"), "no data is exported"),
-    **dict.fromkeys(("runtime", "image", "network", "production_version"), "it applies only to a lab"),
+    **dict.fromkeys(
+        ("runtime", "image", "network", "production_version"), "this setting applies only to a lab"
+    ),
     "hostnames": "exported members advertise IP addresses instead of host names",
 }
 

@@ -254,8 +254,8 @@ class ClusterSpec(Sectioned):
     )
     ports_if_free: tuple[str, ...] = Field(
         default=(),
-        description="entries of ports that fall back to a free port if theirs is in use; by default, those that "
-        "come from the preset",
+        description="names in ports that fall back to a free port if the configured port is in use; defaults to "
+        "the ports set by the preset",
     )
     subnet: Subnet = Field(default="172.28.0.0/24", description="IPv4 subnet of the lab's network")
     network: Name = Field(default="outlast", description="name of the lab's network")

@@ -324,8 +324,8 @@ class DrillSpec:
     )
     operator: OperatorSwitches = Field(
         default_factory=dict,
-        description="recovery actions that Outlast performs in place of an operator; off disables all of them, "
-        "and {attach: off} disables one",
+        description="recovery actions that Outlast performs on behalf of an operator; off disables all of them, and a "
+        "mapping such as {attach: off} disables individual actions",
     )
     fast_forward: Switch = Field(
         default=False,

@@ -89,7 +89,9 @@ class ClusterSection(Generic[ValueT]):
             self.annotation is None
             and getattr(self.default, "__pydantic_config__", {}).get("extra") != "forbid"
         ):
-            raise TypeError(f"section {self.key} needs a class made by settings_class, or an annotation")
+            raise TypeError(
+                f"section {self.key} requires a type annotation or a class created with settings_class"
+            )
 
     def of(self, spec: HasSections) -> ValueT:
         """Return a cluster's value."""
@@ -139,7 +141,7 @@ class _SectionRegistry(Registry[ClusterSection[Any]]):
         section = super().__getitem__(name)
         if getattr(section, "key", None) != name and (owner := self.plugin_of(name)):
             raise PluginError(
-                f"plugin {owner.name}: its section {name} is not a ClusterSection with that key"
+                f"plugin {owner.name}: section {name} must be a ClusterSection whose key matches its name"
             )
         return section
 

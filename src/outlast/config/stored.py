@@ -88,7 +88,7 @@ def _made(kind: type[T], values: Mapping[str, object]) -> T:
     """Return an instance with these values as they are. Raises ValueError unless they are all that it has."""
     names = kind.__slots__  # type: ignore[attr-defined]
     if values.keys() != set(names):
-        raise ValueError(f"{kind.__name__} has {', '.join(names)}")
+        raise ValueError(f"{kind.__name__} must have exactly these fields: {', '.join(names)}")
     made = object.__new__(kind)
     for name, value in values.items():
         object.__setattr__(made, name, value)

@@ -23,7 +23,9 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
         path = ("timeline", index, "heal")
         if entry.action is not None and entry.heal != "end":
             raise document.error(
-                f"the action {entry.action} cannot be healed", path, hint="remove the heal key"
+                f"heal cannot be set for the action {entry.action}, because it applies only to faults",
+                path,
+                hint="remove the heal key",
             )
         if not _heals_late(entry, drill):
             continue

@@ -88,7 +88,12 @@ def check_zones(zones: Zones, links: Mapping[str, LinkSpec], members: Sequence[s
             hint = did_you_mean(name, list(ends)) if ends else "define two or more zones first"
             raise problem(f"{name!r} is not a pair of zones", "links", name, hint=hint)
         if (back := "-".join(reversed(ends[name]))) in links:
-            raise problem(f"{back} is the same link", "links", name, hint="a link applies in both directions")
+            raise problem(
+                f"this link is already defined as {back}",
+                "links",
+                name,
+                hint="a link applies in both directions",
+            )
 
 
 def zone_targets(zones: Zones) -> dict[str, tuple[str, ...]]:

@@ -73,12 +73,14 @@ class CheckContract:
     def test_it_does_not_pass_an_empty_history(self) -> None:
         """A run without operations proves nothing."""
         finding = self._judge(sketch_history(""))
-        assert finding.verdict is not Verdict.PASS, f"the check passes an empty history: {finding.summary}"
+        assert finding.verdict is not Verdict.PASS, (
+            f"the check must not pass on an empty history: {finding.summary}"
+        )
 
     def test_it_holds_the_stated_limit(self) -> None:
         """A stated limit appears in the finding, and a malformed one is refused."""
         if self.limit is not None:
-            assert self._judge(self.failing).limit is not None, "the finding does not show its limit"
+            assert self._judge(self.failing).limit is not None, "the finding does not include its limit"
         if CHECKS[self.check].limit is not None:
             with pytest.raises(ConfigError):
                 self._terms("no limit")
@@ -95,7 +97,7 @@ class CheckContract:
     def _judge(self, history: History) -> Finding:
         name = CHECKS[self.check].finding or self.check
         checkers = [checker for checker in make_checkers(self._terms(self.limit)) if checker.name == name]
-        assert checkers, f"a drill of {self.workload} gets no checker named {name}"
+        assert checkers, f"no checker named {name} is enabled for the {self.workload} workload"
         finding = checkers[0].check(history, deadline_ns(scaled(_TIMEOUT_S)))
         json.dumps(asdict(finding))  # a numpy scalar in it would break the run's store
         return finding

@@ -63,7 +63,7 @@ class FaultContract(LabContract):
         for given in ({"no_such_parameter": 1}, *wrong_type, *self.bad_params):
             with contextlib.suppress(ConfigError):
                 check({**self.params, **given})
-                pytest.fail(f"{contract_fault.name} accepts {given}")
+                pytest.fail(f"{contract_fault.name} accepts {given}, but must reject these parameters")
 
     def test_it_reports_no_effect_before_it_acts(
         self, contract_fault: Fault, contract_cluster: Cluster
@@ -98,7 +98,7 @@ class FaultContract(LabContract):
         assert during.bit, f"{fault.name} did not take effect: {during.words}"
         assert not failed, f"the fault cannot be healed from the journal: {failed}"
         (injection,) = healed
-        assert not journal.entries(cluster.lab), "healing left an entry in the journal"
+        assert not journal.entries(cluster.lab), "the journal still has an entry after the fault was healed"
         for times in ("once", "twice"):
             if times == "twice":
                 await fault.heal(cluster, injection)

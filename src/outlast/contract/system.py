@@ -59,7 +59,7 @@ class SystemContract(LabContract):
                 if not name.startswith("_") and not _accepts_calls_of(getattr(cluster, name), wanted):
                     pytest.fail(
                         f"{name} matches the capability {capability}, but has the wrong signature: rename it, or "
-                        f"accept {inspect.signature(wanted)}"
+                        f"change its signature to {inspect.signature(wanted)}"
                     )
 
     def test_it_comes_up_healthy(self, contract_cluster: Cluster) -> None:
@@ -88,7 +88,7 @@ class SystemContract(LabContract):
         secrets = [text.encode() for text in passwords if len(text) >= _PASSWORD_LENGTH_MIN]
         folder = contract_cluster.lab.folder
         files = list(_holders(folder.rglob("*"), secrets))
-        assert files or not secrets, f"the passwords are not stored below {folder}"
+        assert files or not secrets, f"the passwords are not stored in {folder}"
         exposed = [
             str(path)
             for path in files
@@ -119,7 +119,7 @@ class SystemContract(LabContract):
         async def still_healthy() -> str:
             view = await cluster.view()
             return (
-                "the cluster is still reported as ready, or the node as healthy"
+                "the cluster is still reported as ready, or the node is still reported as healthy"
                 if view.ready or view.node(name).healthy
                 else ""
             )
@@ -131,7 +131,7 @@ class SystemContract(LabContract):
         if stop.unavailable_reason(cluster) is None:
             await journal.inject(stop, cluster, (name,), with_defaults(stop, {"dcs": False}), Random(0))
             _healed, failed = await journal.heal_all(cluster)
-            assert not failed, f"{name} does not start after a stop: {failed}"
+            assert not failed, f"{name} did not start again after it was stopped: {failed}"
             await wait_until_ready(cluster, self.healthy_timeout_s)
 
 

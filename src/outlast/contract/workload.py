@@ -44,7 +44,7 @@ class WorkloadContract(LabContract):
         for given in ({"no_such_parameter": 1}, *self.bad_params):
             with contextlib.suppress(ConfigError):
                 self._plan(given)
-                pytest.fail(f"{self.workload} accepts {given}")
+                pytest.fail(f"{self.workload} accepts {given}, but must reject these parameters")
 
     def test_it_is_acknowledged_read_back_and_passes(self, contract_cluster: Cluster) -> None:
         """Without faults, operations succeed, the final read finds data, and every check passes."""

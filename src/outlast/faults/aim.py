@@ -75,7 +75,11 @@ def check_injection(
     if on != params.get("to"):  # a switchover may be written as aimed at its new primary
         _check_scope(kind, found, cluster)
     if primary is not None and params.get("to") == primary:
-        raise UnsuitableError(f"to: {primary} is already the primary", key="params", hint="specify a standby")
+        raise UnsuitableError(
+            f"invalid value for 'to': {primary} is already the primary",
+            key="params",
+            hint="specify a standby",
+        )
     refusals = []
     for hosts in selections:
         try:

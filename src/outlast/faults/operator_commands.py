@@ -52,7 +52,7 @@ class MovePrimary(Operation):
             )
         if params["to"] is not None and params["to"] not in candidates:
             raise ConfigError(
-                f"to: {params['to']!r} is not a node that can be promoted",
+                f"invalid value for 'to': {params['to']!r} is not a node that can be promoted",
                 hint=f"choose from: {', '.join(candidates)}",
             )
 

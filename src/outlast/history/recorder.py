@@ -184,7 +184,7 @@ class Recorder:
             return
         self._seal()
         if not self._attach(client, text):
-            raise HarnessError(f"a payload of {len(text)} bytes does not fit the recorder's heap")
+            raise HarnessError(f"a payload of {len(text)} bytes does not fit in the recorder's buffer")
 
     def _attach(self, client: int, text: bytes) -> bool:
         return self._tail.halves[self._half].attach(self._open_rows[client] // ROW_BYTES, text)

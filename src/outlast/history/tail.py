@@ -186,12 +186,12 @@ def open_tail(path: Path) -> Tail | None:
     with path.open("rb") as file:
         data = np.frombuffer(mmap.mmap(file.fileno(), size, prot=mmap.PROT_READ), dtype=np.uint8)
     if size < _PAGE:
-        raise HistoryError("not the tail file of a recording", file=str(path))
+        raise HistoryError("not a valid recording tail file", file=str(path))
     magic, rows, heap_bytes, first_process = _HEADER.unpack_from(data.data, 0)
     if magic == bytes(len(_MAGIC)):
         return None
     if magic != _MAGIC or size != _PAGE + 2 * (_HALF_HEADER_BYTES + rows * ROW_BYTES + heap_bytes):
         raise HistoryError(
-            "not the tail file of a recording, or written by an unsupported version", file=str(path)
+            "not a valid recording tail file, or it was written by an unsupported version", file=str(path)
         )
     return _views(data, rows, heap_bytes, first_process)

@@ -45,16 +45,14 @@ class TwoPrimaries:
         """What happened, in a sentence."""
         text = f"{' and '.join(self.nodes)} were both primary from {self.start_s:.1f} s to {self.end_s:.1f} s"
         if self.committed is None:
-            return f"{text}; this workload does not show which of them committed"
+            return f"{text}; this workload cannot determine which of them committed writes"
         if len(self.committed) != 1:
             return f"{text}; {'both' if self.committed else 'neither'} acknowledged writes"
         (other,) = set(self.nodes) - set(self.committed)
         if other in self.synchronous:
             why = f"commits on {other} had to wait for a synchronous standby"
         else:
-            why = (
-                f"{other} did not wait for a standby, so a client that reached it could have committed there"
-            )
+            why = f"{other} did not wait for a standby, so any client connected to it could have committed writes"
         return f"{text}; only {self.committed[0]} acknowledged writes; {why}"
 
     def to_document(self) -> dict[str, JSON]:

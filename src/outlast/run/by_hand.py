@@ -28,7 +28,7 @@ def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
     """Return the drill; its duration is the longest that it waits. overrides: of --set. Raises ConfigError."""
     document: dict[str, JSON] = {
         "name": BY_HAND,
-        "title": "Break something yourself while the load runs",
+        "title": "Break the cluster manually while the workload runs",
         "workload": {"append": {"clients": 8, "rate": "100/s"}},
         "duration": "10m",
     }

@@ -130,7 +130,7 @@ def make_checkers(terms: Terms) -> tuple[Checker, ...]:
 
     parts: dict[tuple[str, str, str], dict[str, Checker]] = {}
     for check, workload in _chosen(terms):
-        assert check.make, f"{check.name} has no checker"
+        assert check.make, f"the check {check.name} has no checker"
         key = (check.key, check.finding or check.name, "" if check.limit else workload.name)
         checker = check.make(replace(terms, workload=workload.name, traits=workload))
         parts.setdefault(key, {})[workload.name] = checker

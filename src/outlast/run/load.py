@@ -238,7 +238,8 @@ class Load:
                 if ended:  # which is no cluster's fault
                     raise HarnessError(f"workload {name} exited before any write was acknowledged{words}")
                 raise (HarnessError if kit else ClusterError)(
-                    f"workload {late.config.name} had no write acknowledged within {scaled(timeout_s):.0f} s{words}"
+                    f"no write of workload {late.config.name} was acknowledged within {scaled(timeout_s):.0f} "
+                    f"s{words}"
                 )
 
     async def _probes_connected(self) -> None:

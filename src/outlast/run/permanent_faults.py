@@ -41,7 +41,7 @@ def check_permanent(drill: DrillSpec) -> None:
         key, name = f"timeline.{place}.heal", entry.fault or str(entry.action)
         if entry.fault is None or not (fault(name).lasts or name in _ENDS_PROCESSES):
             hint = "remove heal: never, or use a fault that lasts, such as host_power_off"
-            raise refusal(f"{name} ends by itself, so it cannot be permanent", key, hint)
+            raise refusal(f"{name} is a one-time fault, so it cannot be permanent", key, hint)
         if "client" in ([entry.on] if isinstance(entry.on, str) else entry.on or ()):
             raise refusal(
                 "a fault on the client host must be healed, because the run needs that host to finish",

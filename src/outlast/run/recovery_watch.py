@@ -57,7 +57,7 @@ class RecoveryWatch:
                 if not missing:
                     healthy_ns, missing, pause_s = (
                         now_ns(),
-                        "operations had not started to succeed again",
+                        "operations were still failing",
                         POLL_S,
                     )
             elif min(self._last_acks().values(), default=0) > healthy_ns:
@@ -81,7 +81,7 @@ def unsettled(
     of_nodes = [seen for seen in observations if seen.source == "node"]
     since_ns = max(*healed, _last_change_ns(of_nodes))
     if at_ns < since_ns + STEADY_NS:
-        return "a fault had only just been healed, or a node had just changed its role"
+        return "a fault had just been healed, or a node had just changed its role"
     # The primary's position just before that moment is the one that the others must reach.
     recent = [
         seen for seen in observations if seen.at_ns >= since_ns - STEADY_NS or seen.source == "balancer"

@@ -87,7 +87,7 @@ class FakeHost:
 
     async def _start(self, program: Program, stdin: int, stdout: int, stderr: int) -> FakeProcess:
         if not self.is_on:
-            raise HostError(f"{self.name} is off")
+            raise HostError(f"{self.name} is powered off")
         argv = list(program.argv)
         if program.module:
             module, _, function = argv[0].partition(":")
@@ -130,7 +130,7 @@ class FakeHost:
     async def processes(self) -> list[ProcessInfo]:
         """Return what runs."""
         if not self.is_on:
-            raise HostError(f"{self.name} is off")
+            raise HostError(f"{self.name} is powered off")
         return [ProcessInfo(o.pid, 1, o.name, "S") for o in self._started if o.process.returncode is None]
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:

@@ -43,14 +43,14 @@ class FakeNet:
         first = self._last_id + 1
         self._last_id += len(rules)
         planned = tuple(replace(rule, id=rule_id) for rule_id, rule in enumerate(rules, start=first))
-        return RulePlan(planned, ("nothing: a fake",))
+        return RulePlan(planned, ("none (fake network)",))
 
     async def apply(self, rules: Sequence[Rule]) -> None:
         """Keep the rules."""
         ids = {rule.id for rule in rules}
         known = range(1, self._last_id + 1)
         if len(ids) < len(rules) or any(given not in known or given in self._rules for given in ids):
-            raise HostError("rule ids must come from plan() and must not be applied already")
+            raise HostError("rule IDs must come from plan(), and the rules must not have been applied yet")
         self._rules |= {rule.id: rule for rule in rules}
 
     async def heal(self, ids: Sequence[int] | None = None) -> tuple[int, ...]:

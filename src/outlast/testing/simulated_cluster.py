@@ -82,7 +82,7 @@ class _Running:
 class SimulatedDisk:
     """A disk that is stopped or not, and held to a pace or not."""
 
-    pace_means = "nothing: a simulation"
+    pace_means = "none (simulated)"
 
     def __init__(self) -> None:
         self.is_stopped = False
@@ -118,7 +118,7 @@ class SimulatedDisk:
 class SimulatedMemory:
     """A limit, or none."""
 
-    means = "nothing: a simulation"
+    means = "none (simulated)"
 
     def __init__(self) -> None:
         self.limit_bytes: int | None = None
@@ -194,7 +194,7 @@ class SimulatedHost:
     async def processes(self) -> list[ProcessInfo]:
         """Return what runs; what was told to end is seen once more."""
         if not self.is_on:
-            raise HostError(f"{self.name} is off")
+            raise HostError(f"{self.name} is powered off")
         seen = [ProcessInfo(pid, INIT, process.name, process.state) for pid, process in self._running.items()]
         for pid, process in list(self._running.items()):
             if process.ending and process.state != "T" and pid in self._running:
@@ -211,7 +211,7 @@ class SimulatedHost:
     ) -> list[int]:
         """Stop, continue, kill, or tell to end."""
         if not self.is_on:
-            raise HostError(f"{self.name} is off")
+            raise HostError(f"{self.name} is powered off")
         reached = [pid for pid in pids if pid in self._running]
         for pid in reached:
             process = self._running.get(pid)
@@ -234,7 +234,7 @@ class SimulatedHost:
     async def spawn(self, program: Program) -> None:
         """Start a program; psql opens a session of its own."""
         if not self.is_on:
-            raise HostError(f"{self.name} is off")
+            raise HostError(f"{self.name} is powered off")
         self._running[next(self._pids)] = _Running(program.name)
         if program.name == "psql":
             command = " ".join(map(str, program.argv))
@@ -243,7 +243,7 @@ class SimulatedHost:
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
         """Answer the two programs that faults run: one tells when init was booted, one times the disk."""
         if not self.is_on:
-            raise HostError(f"{self.name} is off")
+            raise HostError(f"{self.name} is powered off")
         if program.name == "cat":
             return Completed(0, f"1 (init) S {'0 ' * 18}{self.boots}", "")
         assert program.name == "time-disk", program
@@ -252,7 +252,7 @@ class SimulatedHost:
     async def plug(self, plugged: bool) -> None:
         """Plug the cable in or pull it."""
         if plugged and not self.is_on:
-            raise HostError(f"{self.name} has no cable")
+            raise HostError(f"cannot reconnect the network link of {self.name}: the host is powered off")
         self.is_plugged = plugged
 
     async def power_off(self) -> None:

@@ -49,7 +49,10 @@ class Parameter:
 
     def __post_init__(self) -> None:
         if self.name in COMMON_SETTINGS:
-            raise ValueError(f"a parameter cannot be named {self.name}: every workload has that setting")
+            raise ValueError(
+                f"a parameter cannot be named {self.name}: that name is reserved for a setting common to all "
+                "workloads"
+            )
         if self.kind not in _KINDS:
             raise ValueError(f"the kind of the parameter {self.name} must be one of: {', '.join(_KINDS)}")
         if self.default is not None and self._accepted(self.default) is None:

@@ -214,7 +214,7 @@ async def test_a_simulation_that_fails_does_not_stop_the_assessment(assess: Asse
     ("words", "message"),
     [
         ("", "specify the cluster to assess"),
-        ("patroni --budget 10s", "--budget: 10 s is too short"),
+        ("patroni --budget 10s", "--budget: a budget of 10 s is too short"),
         ("patroni --rto 0", "must be greater than zero"),
         ("patroni --rpo soon", "neither a number of writes nor a duration"),
         ("patroni --html missing/report.html", "does not exist"),

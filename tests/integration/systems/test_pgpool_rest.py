@@ -94,7 +94,7 @@ def test_attach_and_detach_act_once_and_refuse_what_would_harm(api: Api) -> None
     api.pool.down, api.pool.writable = set(), {0, 1}
     code, error = api.ask("POST", "/nodes/0/attach")
     assert code == 409
-    assert "and so does another node" in str(error["error"])
+    assert "both it and another node accept writes" in str(error["error"])
 
 
 def test_the_last_node_is_not_detached(api: Api) -> None:

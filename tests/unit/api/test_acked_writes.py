@@ -73,7 +73,7 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
     text = values_query(None, 'shop.order"s', "id").as_string(None)
     assert text == 'SELECT "id" FROM "shop"."order""s"'
     for wrong in ((None, None, None), ("SELECT 1", "t", None), (None, None, "id")):
-        with pytest.raises(ConfigError, match="specify where"):
+        with pytest.raises(ConfigError, match="specify the table or query"):
             values_query(*wrong)
 
 
@@ -87,7 +87,7 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
         ({"lab": "l", "nodes": 3}, "for a cluster that is already running"),
         ({"dsn": "nonsense"}, "invalid connection string"),
         ({"dsn": "host=a password=secret"}, "must not contain a password"),
-        ({"dsn": "host=a,b port=1,2,3"}, "lists 3 of port for 2 hosts"),
+        ({"dsn": "host=a,b port=1,2,3"}, "got 3 port values for 2 hosts"),
     ],
 )
 def test_settings_that_make_no_sense_are_refused_before_anything_is_made(

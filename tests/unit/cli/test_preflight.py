@@ -53,7 +53,7 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} one-standby", "cluster: {nodes: 1, sync: off}", "has no one-standby"),
         (f"{KILL} sync-standby", "cluster: {sync: off}", "--set sync=on"),
         (f"{KILL} minority", "cluster: {nodes: 2}", "has no minority"),
-        (f"{KILL} dcs-leader", "", "timeline.0.params: etcd-node-1 has no process postgres"),
+        (f"{KILL} dcs-leader", "", "timeline.0.params: etcd-node-1 has no process named postgres"),
         (
             f"{KILL} primary, params: {{process: walwriter}}",
             "",
@@ -78,10 +78,10 @@ def write(entry: str, more: str = "") -> str:
         (
             "action: switchover, heal: 5s",
             "",
-            "d.yaml:2: timeline.0.heal: the action switchover cannot be healed",
+            "d.yaml:2: timeline.0.heal: heal cannot be set for the action switchover",
         ),
         (f"{KILL} primary, heal: 30s", "", "timeline.0.heal: the fault would be healed at 31 s"),
-        (f"{KILL} one-standby, heal: after_failover", "", "would be healed at once"),
+        (f"{KILL} one-standby, heal: after_failover", "", "would be healed immediately"),
         (f"{KILL} all, heal: after_failover", "", "no other node is left"),
         (f"{KILL} primary", "needs: [has-monitor]", "requires has-monitor, which patroni does not support"),
         (f"{KILL} primary", "route: pgpool", "has no pgpool route"),

@@ -59,7 +59,7 @@ def test_a_damaged_or_newer_file_is_refused(store: Path, old: str, new: str, mes
 
 def test_an_assessment_is_not_compared_with_other_stores(store: Path) -> None:
     done = outlast_in_process("report", str(store), str(store))
-    assert done.code == 64 and "in a separate command" in done.err
+    assert done.code == 64 and "on the assessment separately" in done.err
 
 
 def test_junit_is_refused_for_a_store_that_has_none(store: Path, tmp_path: Path) -> None:

@@ -23,7 +23,7 @@ def test_a_link_is_read_with_its_units_and_stored_without_loss():
         ("zones.a=[]", "at least one member"),
         ("zones={a: [pg-node-1], a-a: [pg-node-2]}", "the same name"),
         ("links.a-x={}", "is not a pair of zones"),
-        ("links.b-a={}", "is the same link"),
+        ("links.b-a={}", "is already defined as"),
         ("links.a-b.delay=20", "at most 200ms"),
         ("links.a-b.loss=0.1", "such as 0.1%"),
         ("links.a-b.loss=100%", "below 100"),

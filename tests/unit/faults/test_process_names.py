@@ -32,5 +32,5 @@ def test_manager_means_the_nodes_own(system: str, node: str, manager: str) -> No
 
 
 def test_another_systems_manager_is_refused_by_name() -> None:
-    with pytest.raises(ConfigError, match="has no process patroni"):
+    with pytest.raises(ConfigError, match="has no process named patroni"):
         process_name(made("pg_auto_failover"), "postgres-primary", "patroni")

@@ -55,7 +55,7 @@ def test_times_may_go_backwards_between_processes_but_not_within_an_op() -> None
     [
         ("{:process 0 :type :ok :f :read}{:process 1 :type :invoke :f :read}", "never invoked"),
         ("{:process 0 :type :invoke :f :r}{:process 0 :type :invoke :f :r}", "before its previous operation"),
-        ("{:process 0 :type :invoke :f :r}{:process 0 :type :ok :f :w}", "invoked :r but completes :w"),
+        ("{:process 0 :type :invoke :f :r}{:process 0 :type :ok :f :w}", "invoked :r but completed :w"),
         ("{:process 0 :type :began :f :r}", "the :type began"),
         ("{:process 0 :f :r}", "no :type"),
         ("[1 2 3]", "expected an event as a map"),

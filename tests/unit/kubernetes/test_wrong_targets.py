@@ -118,7 +118,7 @@ async def test_an_answer_that_lists_no_pods_is_an_error_and_no_endless_wait(api:
     watch = PodWatch(KUBECTL, {})
     following = asyncio.create_task(watch.follow())
     try:
-        with pytest.raises(KubectlError, match="does not describe pods"):
+        with pytest.raises(KubectlError, match="is not a list of pods"):
             await watch.current()
     finally:
         following.cancel()

@@ -77,7 +77,7 @@ def test_the_text_follows_the_order_of_the_report() -> None:
     landmarks = [
         "FAIL", "at most 30 s", "2,410 writes [FAIL]", "1. Data loss: confirmed", "by design",
         "2. Split brain", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
-        "Simulated 2,140 scenarios", "gives no verdict", "outlast report -v",
+        "Simulated 2,140 scenarios", "only proposes drills", "outlast report -v",
     ]  # fmt: skip
     places = [printed.index(landmark) for landmark in landmarks]
     assert places == sorted(places)

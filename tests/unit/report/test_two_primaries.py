@@ -19,7 +19,7 @@ def primary(node: str, first_s: int, last_s: int, durability: str = "sync") -> l
     ("durability", "reason"),
     [
         ("sync", "commits on n1 had to wait for a synchronous standby"),
-        ("async", "could have committed there"),
+        ("async", "could have committed writes"),
     ],
 )
 def test_a_second_primary_that_committed_nothing_is_reported(durability: str, reason: str) -> None:

@@ -22,8 +22,8 @@ from outlast.systems.base import ClusterView, NodeView, Role
 @pytest.mark.parametrize(
     ("step", "checks", "message"),
     [
-        ("fault: host_restart, on: primary", "", "ends by itself"),
-        ("fault: backend_terminate, on: primary", "", "ends by itself"),
+        ("fault: host_restart, on: primary", "", "is a one-time fault"),
+        ("fault: backend_terminate, on: primary", "", "is a one-time fault"),
         ("fault: host_power_off, on: primary", "rejoin_s: 5", "no fault is ever healed"),
         ("fault: host_power_off, on: majority", "writable_again_s: 5", "no fault is ever healed"),
     ],

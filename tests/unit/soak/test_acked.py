@@ -142,7 +142,7 @@ def test_a_lost_row_whose_id_another_has_now_is_told(table: Table) -> None:
     table.now_ns += 1000
     table.rows[31] = (31, 99, 77, 78, 0)
     assert lost[1] == 40
-    assert table.look() == ["row 31 (write_batch_4-row_0) is missing, and another row has its id"]
+    assert table.look() == ["row 31 (write_batch_4-row_0) is missing, and its ID was reused by another row"]
 
 
 def test_what_was_acknowledged_after_the_look_began_need_not_be_seen_by_it(table: Table) -> None:

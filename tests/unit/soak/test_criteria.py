@@ -292,7 +292,7 @@ def test_a_validation_that_compared_nothing_is_none_and_not_an_unequal_one() -> 
     assert found["validations_unequal"].verdict is Verdict.PASS
     assert found["validations"].value == 1
     assert found["validations"].summary == (
-        "1 of 2 validations compared every node; at 20 s: no node takes writes: pg-node-1 is stopped"
+        "1 of 2 validations were able to compare all nodes; at 20 s: no node takes writes: pg-node-1 is stopped"
     )
     assert validation_document(20.0, nobody)["equal"] is None
     assert validation_document(40.0, EQUAL)["equal"] is True

@@ -35,7 +35,8 @@ _FAULT_NOT_PROVED: Final = Cause(
     "Outlast could not confirm that every fault was injected, stayed in effect and was healed as planned.",
 )
 _NO_FINAL_READ: Final = Cause(
-    "no-final-read", "The cluster could not be read after the run, so this check had nothing to compare with."
+    "no-final-read",
+    "The cluster could not be read after the run, so this check has no final data to compare.",
 )
 _NO_FINAL_READ_SUMMARIES: Final = (no_final_read("").summary, "there is no final read to judge by")
 """The second is in runs that were stored by release 0.5 or earlier."""

@@ -58,9 +58,19 @@ class ReplicasEqual:
             )
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=True)
         if len(final.contents) < 2:
-            return Finding(self.name, Verdict.INVALID, "fewer than two nodes to compare", limit=True)
+            return Finding(
+                self.name,
+                Verdict.INVALID,
+                "cannot compare the nodes, because fewer than two are available",
+                limit=True,
+            )
         if all(told == NO_TABLE for content in final.contents for told in content.table_hashes.values()):
-            return Finding(self.name, Verdict.INVALID, "no node has a table to compare", limit=True)
+            return Finding(
+                self.name,
+                Verdict.INVALID,
+                "cannot compare the nodes, because none of them has any tables",
+                limit=True,
+            )
         if not history.ops.outcome_is(Outcome.OK).any():
             return nothing_acknowledged(self.name, True)
         rows = sum(final.contents[0].row_counts.values())

@@ -49,11 +49,11 @@ class Restorable:
         """
         read = history.restored
         if read is None:
-            return Finding(self.name, Verdict.UNKNOWN, "nothing was restored", limit=0)
+            return Finding(self.name, Verdict.UNKNOWN, "no backup was restored during the run", limit=0)
         if read.trouble:
             return Finding(self.name, Verdict.FAIL, f"the backup cannot be restored: {read.trouble}", limit=0)
         if self.workload not in read.values:
-            return Finding(self.name, Verdict.UNKNOWN, "the restored server was not read", limit=0)
+            return Finding(self.name, Verdict.UNKNOWN, "no data was read from the restored server", limit=0)
         ops = history.ops
         values = np.sort(read.values[self.workload])
         acked, writes = acks_of(history, self.workload), writes_of(history, self.workload)

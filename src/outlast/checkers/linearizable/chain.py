@@ -135,7 +135,7 @@ class _AddOnly:
         if end > latest[0]:
             return None
         message = (
-            f"op {add} added {written(element)} before op {latest[1]} began, but the reads place it after op "
-            f"{latest[1]}"
+            f"op {add} added {written(element)} before op {latest[1]} began, but the reads show that it took effect "
+            f"after op {latest[1]}"
         )
         return Violation(message, latest[1], (add,))

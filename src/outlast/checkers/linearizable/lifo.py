@@ -116,8 +116,8 @@ def _crossed(stays: Stays, pile: I64) -> Violation:
     involved = [int(ops.op[stays.into[each]]) for each in (first, last)]
     involved += [int(ops.op[stays.out[each]]) for each in (first, last) if stays.out[each] >= 0]
     return Violation(
-        f"no stack order explains {len(pile)} overlapping elements: the first, {one}, was popped before the last, "
-        f"{other}, and none of them can have been at the bottom",
+        f"{len(pile)} overlapping elements violate stack order: the first, {one}, was popped before the last, "
+        f"{other}, and none of them can have been at the bottom of the stack",
         involved[-1],
         tuple(involved[:-1]),
     )

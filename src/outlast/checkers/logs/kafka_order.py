@@ -32,7 +32,8 @@ def reads_from_the_future(
     circle = sorted(nodes - set(order))
     if circle:
         message = (
-            f"{len(circle)} operations polled each other's messages in a cycle, or depend on such a cycle"
+            f"{len(circle)} operations are part of, or depend on, a cycle of operations that polled each other's "
+            "messages"
         )
         yield "G1c", message, tuple(circle[:8])
     soonest: dict[int, tuple[int, int]] = {}

@@ -55,7 +55,7 @@ def _print_own(report: AlertReport) -> None:
             "cannot-fire": "; ".join(lacks),
             "false-alarm": f"false alarms on a healthy cluster: {row.false_alarms}",
             "fired": "; ".join(causes),
-            "not-fired": "no fault in this drill triggers it",
+            "not-fired": "no fault in this drill triggers the alert",
             "constant": "the expression queries no time series",
             "recorded": "a recording rule",
         }[row.state]

@@ -184,7 +184,7 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
     """
     if what[0] == CHAOS and options.fast_forward:
         raise ConfigError(
-            "cannot be used with chaos, because a random plan may not include a power-off",
+            "cannot be used with chaos, because a random plan might not power off any node",
             key="--fast-forward",
         )
     (plan, drills_planned), page, code = _plan(what, options), options.html_file, None

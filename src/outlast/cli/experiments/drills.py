@@ -135,7 +135,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
         if len(names) > 1:
             raise ConfigError(
                 f"the {ALERTS} drill cannot be combined with other drills",
-                hint="run it in a separate command",
+                hint="run the alerts drill in a separate command",
             )
         return await _alerts(options, for_cluster)
     if options.rules_file is not None:
@@ -203,8 +203,10 @@ async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> 
     if replace(options, tap=False, as_json=False, junit_file=None) != DrillOptions(
         options.seed, sets=programs
     ):
-        hint = "use only --bin, --set version=N, --tap, --json and --junit with it"
-        raise ConfigError(f"a {suffix} file describes its own cluster", hint=hint)
+        hint = "the only supported options for this file type are --bin, --set version=N, --tap, --json and --junit"
+        raise ConfigError(
+            f"cannot apply these options, because a {suffix} file describes its own cluster", hint=hint
+        )
     runs = [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
     reports = []
     for name, run in zip(names, runs, strict=True):

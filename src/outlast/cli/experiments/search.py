@@ -62,7 +62,7 @@ class OutputDirectory(OutputFile):
     click.option(
         "--simulate",
         is_flag=True,
-        help="Search a simulated cluster and propose drills. A simulation gives no verdict.",
+        help="Search a simulated cluster and propose drills to confirm the results on a real cluster.",
     ),
     click.option(
         "--runs",

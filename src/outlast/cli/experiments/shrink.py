@@ -76,7 +76,7 @@ class Shrunk:
         type=click.IntRange(1, REPEATS_MAX),
         default=2,
         show_default=True,
-        help="Number of runs that must fail for a schedule to count as failing.",
+        help="Minimum number of failed runs for a fault schedule to count as failing.",
     ),
     click.option(
         "--of",
@@ -174,8 +174,8 @@ def _blamed(document: RunDocument, source: Path) -> list[Mapping[str, JSON]]:
     failed = [finding for finding in failed if finding["name"] != "leader_changes" or finding["limit"] == 0]
     if not failed:
         message = (
-            f"cannot shrink {source.name}: it failed only because no failover happened, and so would a run without "
-            "faults"
+            f"cannot shrink {source.name}: it failed only because no failover happened, so a run without faults "
+            "would fail in the same way"
         )
         raise ConfigError(message, hint=f"run 'outlast report {source.name}' to see the details")
     return [finding for finding in failed if not is_by_time(str(finding["name"]))] or failed

@@ -115,7 +115,7 @@ def work_on_batch(file: str) -> int:
     try:
         batch = BATCH_JSON.validate_json(read_text(Path(file)))
     except ValueError as error:
-        raise ConfigError("not a batch file from this version of Outlast", file=file) from error
+        raise ConfigError("this batch file was not written by this version of Outlast", file=file) from error
     signals: list[int] = []
     signal.signal(signal.SIGTERM, lambda number, _frame: signals.append(number))
     print_json(RESULT_JSON.dump_python(run_batch(batch, lambda: bool(signals)), mode="json"))
@@ -235,7 +235,7 @@ def _print_search(document: dict[str, Any], suspects: Sequence[Suspect]) -> None
 
 
 def _print_limits(document: dict[str, Any]) -> None:
-    say("\nA simulation gives no verdict. Only a drill on a real cluster does.")
+    say("\nSimulation results are not a verdict. Run a drill on a real cluster to confirm them.")
     for heading, key in (("Not modelled", "not_modelled"), ("Warnings", "warnings")):
         if document[key]:
             say(f"{heading}:")

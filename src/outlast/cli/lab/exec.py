@@ -34,7 +34,7 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
         raise ConfigError(f"unknown host {host}", hint=f"hosts: {', '.join(hosts)}")
     command = list(argv[1:] if argv[0] == "--" else argv)
     if not command:
-        raise click.UsageError("missing the command to run: put it after --")
+        raise click.UsageError("no command was specified: put the command to run after --")
     streams = _terminal()
     if as_json:
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]

@@ -195,7 +195,8 @@ def check(
     if checked.guessed and not as_json and ours is None:
         ERR.print(
             literal_text(
-                f"read as {checked.format}, judged as {checked.model} (override with --format and --model)"
+                f"read as {checked.format}, checked against the {checked.model} model (override with --format and "
+                "--model)"
             )
         )
     if html_file is not None:

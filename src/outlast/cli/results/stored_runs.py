@@ -102,7 +102,8 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
             continue
         if len(stores) > 1:
             raise ConfigError(
-                f"{store} is an assessment, which cannot be compared", hint="report it in a separate command"
+                f"{store} is an assessment, which cannot be compared",
+                hint="run 'outlast report' on the assessment separately",
             )
         return show_assessment(
             load_assessment(folder),

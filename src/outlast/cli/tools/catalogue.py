@@ -15,7 +15,7 @@ BY_HAND_ABOUT: Final = (
     "Runs a workload and injects no fault. Break the cluster yourself; Outlast checks the result."
 )
 ALERTS_DRILL: Final = "alerts"
-ALERTS_TITLE: Final = "Check that each Prometheus alert fires on its fault, and on no other occasion"
+ALERTS_TITLE: Final = "Check that each Prometheus alert fires for its fault and raises no false alarms"
 
 
 def leading_comment(path: Path) -> str:

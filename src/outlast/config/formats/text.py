@@ -31,7 +31,7 @@ def decode(content: bytes, *, file: str) -> str:
         text = content.decode(encoding, "surrogateescape" if encoding == "utf-8-sig" else "strict")
     except UnicodeDecodeError as error:
         line = content[: error.start].decode(encoding, "replace").count("\n") + 1
-        message = f"the file starts as {encoding[:6].upper()} text, but is truncated or continues in another encoding"
+        message = f"the file starts as {encoding[:6].upper()} text, but is truncated or mixes encodings"
         raise ConfigError(message, file=file, line=line, hint=SAVE_AS_UTF8) from error
     text = _NEWLINE.sub("\n", text)
     for number, content_line in enumerate(text.split("\n"), start=1):

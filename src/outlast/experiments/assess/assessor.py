@@ -113,7 +113,9 @@ class Assessor:
         for failure in system(spec.system).failures(spec):
             self._add(failure)
         if not self._cases and self._refused:
-            raise UnavailableError(f"no failure can be tested on this cluster: {self._refused[0].reason}")
+            raise UnavailableError(
+                f"none of the failure scenarios can be tested on this cluster: {self._refused[0].reason}"
+            )
         if not self._cases:
             raise UnavailableError(
                 f"{spec.system} does not support assessments",
@@ -122,8 +124,8 @@ class Assessor:
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(
-                f"{request.budget_s:g} s is too short: testing the most dangerous failure alone takes about "
-                f"{least_s} s",
+                f"a budget of {request.budget_s:g} s is too short: testing just the most dangerous failure takes "
+                f"about {least_s} s",
                 key="--budget",
                 hint=f"set --budget to at least {least_s}s; the default is 10m",
             )

@@ -253,7 +253,7 @@ class Confirmed:
     def _doubt(self, outcome: RunOutcome, experiment: Experiment) -> str:
         """Return why a run with a remedy does not show that the finding is gone, or ""."""
         if outcome.open_kinds & {self.kind, *DATA_KINDS}:
-            return outcome.gap or "another finding hides this one"
+            return outcome.gap or "this finding is masked by another one"
         if self.kind is FindingKind.SLOW_RECOVERY and outcome.gap:
             return outcome.gap
         is_slower = experiment.model_s > self.case.experiment.model_s

@@ -202,7 +202,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     )
     rto_s = case.objectives.rto_s
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
-        return replace(row, note=f"the outage was not judged: {runs[-1].gap}")
+        return replace(row, note=f"downtime was not checked: {runs[-1].gap}")
     if case.suspicion is not None:
         return replace(row, note="the outage depends on how long the faults lasted")
     is_late = rto_s is not None and outage_s is not None and outage_s > rto_s
@@ -240,6 +240,6 @@ def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     rates = [load.rate_per_s for one in accepted for load in one.case.experiment.drill.workloads()]
     if rate := max(filter(None, rates), default=None):
         yield (
-            f"The accepted loss was measured at about {rate:g} writes per second. A heavier load or a lagging "
-            "standby would lose more."
+            f"The accepted data loss was measured at about {rate:g} writes per second. More data would be lost under "
+            "a heavier load or with a lagging standby."
         )

@@ -193,13 +193,17 @@ class SimulatedSearch:
         if error := end.document.get("error"):
             if end.code == REFUSED:
                 raise UnavailableError(error["message"], hint=error.get("hint"))
-            seeds = f" on the {batch.scenarios} seeds from {batch.first_seed}" if batch.scenarios else ""
+            seeds = (
+                f" while simulating {batch.scenarios} scenarios, starting at seed {batch.first_seed}"
+                if batch.scenarios
+                else ""
+            )
             raise SimulationError(f"a worker failed{seeds}: {error['message']}", hint=error.get("hint"))
         result = RESULT_JSON.validate_python(end.document)
         other = next(iter(self._explored.values()), result)
         if other.version != result.version:
             raise UnavailableError(
-                f"one worker simulates {other.version} and another {result.version}",
+                f"workers are simulating different versions: {other.version} and {result.version}",
                 hint="install the same version on every worker",
             )
         return result

@@ -35,7 +35,7 @@ def _setting(text: str) -> str:
 
 def _cluster_setting(text: str) -> str:
     if split_overrides([_setting(text)])[1]:
-        raise problem(f"{text} is not a cluster setting", hint="set it in a drill or a case")
+        raise problem(f"{text} is not a cluster setting", hint="move this setting to a drill or a test case")
     return text
 
 

@@ -18,7 +18,7 @@ class HostPowerOff(Fault):
     """SIGKILL to the host's init: the kernel ends all of it. Files stay as they are (see power_loss)."""
 
     name = "host_power_off"
-    about = "power off a host, keeping writes that were not fsynced"
+    about = "power off a host without losing writes that were not fsynced"
     mechanism = Mechanism.POWER
     keeps_power_off = True
 

@@ -90,7 +90,8 @@ class CrashLoop(AgentFault):
                 )
             if not await agents(host, str(injection.details["agent"])):
                 return Effect(
-                    False, f"{target}: the loop that kills {injection.params['process']} is not running"
+                    False,
+                    f"{target}: the process that repeatedly kills {injection.params['process']} is not running",
                 )
         return Effect(True, f"{injection.params['process']} is killed every {injection.params['every_s']} s")
 

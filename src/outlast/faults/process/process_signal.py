@@ -178,7 +178,7 @@ def process_name(cluster: Cluster, node: str, process: str) -> str:
     names = (*names, *(parent for parent, tree in _parents(cluster).items() if tree in names))
     if process not in names:
         has = f"choose one of: {', '.join(names)}" if names else None
-        raise ConfigError(f"{node} has no process {process}", hint=has)
+        raise ConfigError(f"{node} has no process named {process}", hint=has)
     return process
 
 

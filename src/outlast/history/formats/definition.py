@@ -36,7 +36,7 @@ class FormatDefinition:
 
     def __post_init__(self) -> None:
         if (self.read_text is None) == (self.read_path is None):
-            raise TypeError(f"the format {self.name} needs either read_text or read_path")
+            raise TypeError(f"the format {self.name} must define either read_text or read_path")
 
 
 FORMAT_DEFINITIONS: Final[Registry[FormatDefinition]] = Registry("formats", FormatDefinition)

@@ -67,7 +67,7 @@ def other_function(
 ) -> HistoryError:
     """Return the error for a completion of another function than was invoked."""
     return HistoryError(
-        f"process {written(process)} invoked :{began} but completes :{f}", file=file, line=line
+        f"process {written(process)} invoked :{began} but completed :{f}", file=file, line=line
     )
 
 

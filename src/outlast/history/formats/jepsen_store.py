@@ -52,6 +52,8 @@ def store_history(folder: Path, format_: str | None = None) -> Path | None:
         if runs := sorted(folder.glob(pattern)):
             hint = f"specify one of them, such as {runs[-1].parent}"
             raise HistoryError(
-                "the Jepsen histories are in subdirectories of this directory", file=str(folder), hint=hint
+                "this directory has no Jepsen history of its own, but its subdirectories do",
+                file=str(folder),
+                hint=hint,
             )
     return None

@@ -106,7 +106,9 @@ class Gate:
 
     async def _publish(self, name: str, address: str, port: int, fds: list[int]) -> None:
         if len(fds) != 1:
-            raise ValueError(f"publish expects one listening socket, got {len(fds)} descriptors")
+            raise ValueError(
+                f"the publish request requires one listening socket, got {len(fds)} file descriptors"
+            )
         listener = socket.socket(fileno=fds[0])
         listener.setblocking(False)
 

@@ -83,4 +83,6 @@ class AgentHost(Programs):
         raise self._no_switch()
 
     def _no_switch(self) -> HostError:
-        return HostError(f"{self.name} cannot control its own power or network link")
+        return HostError(
+            f"cannot change the power state or network link of {self.name} from inside that host"
+        )

@@ -94,7 +94,7 @@ class OwnNet:
         """Have the kernel do what all rules in force say of this host, and nothing else."""
         documents = message["rules"]
         if not isinstance(documents, list):
-            raise ValueError("own_rules expects a list of rules")
+            raise ValueError("the own_rules request requires a list of rules")
         rules, address = [Rule.from_document(document) for document in documents], self._host.address
         index = _index()
         classes = sending_classes(rules, address)

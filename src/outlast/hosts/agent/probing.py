@@ -151,7 +151,7 @@ class ConnectionsWanted:
         """Read it from a message. Raises ValueError."""
         sources, destinations, ports = message["sources"], message["destinations"], message["ports"]
         if not isinstance(sources, list) or not isinstance(destinations, list) or not isinstance(ports, list):
-            raise ValueError("net_connections expects sources, destinations and ports")
+            raise ValueError("the net_connections request requires sources, destinations and ports")
         return cls(frozenset(sources), frozenset(destinations), frozenset(ports), bool(message["breaks"]))
 
     def to_message(self) -> messages.Message:

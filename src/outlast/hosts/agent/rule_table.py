@@ -76,7 +76,7 @@ class RuleTable(ABC):
         new = self._rules_of(message)
         ids = {rule.id for rule in new}
         if len(ids) < len(new) or ids & before.keys() or not all(0 < given <= self._last_id for given in ids):
-            raise ValueError("net_apply expects inactive rules with ids from net_plan")
+            raise ValueError("the net_apply request requires inactive rules with IDs returned by net_plan")
         self._rules |= {rule.id: rule for rule in new}
         try:
             self._tell_kernel()
@@ -90,7 +90,7 @@ class RuleTable(ABC):
         documents = message["rules"]
         if not isinstance(documents, list) or len(documents) + len(self._rules) > RULES_MAX:
             raise ValueError(
-                f"{message['op']} expects a list of rules, with at most {RULES_MAX} rules in total"
+                f"the {message['op']} request requires a list of rules, with at most {RULES_MAX} rules in total"
             )
         return [Rule.from_document(document) for document in documents]
 
@@ -117,7 +117,7 @@ class RuleTable(ABC):
         """Measure in a child, which answers by itself: a lost packet must not keep other requests waiting."""
         asked = message["links"]
         if not isinstance(asked, list):
-            raise ValueError("net_probe expects a list of links")
+            raise ValueError("the net_probe request requires a list of links")
         ends = [
             probing.Ends(self._host(source), self._host(destination), int(port))
             for source, destination, port in asked

@@ -55,7 +55,7 @@ class _Start:
         """Read it from a request. Raises ValueError."""
         argv, env, uid = message["argv"], message["env"], message.get("uid")
         if not isinstance(argv, list) or not argv or not isinstance(env, dict):
-            raise ValueError("spawn requires argv and env")
+            raise ValueError("the spawn request requires argv and env")
         return cls(
             str(message["name"]),
             [str(word) for word in argv],
@@ -97,7 +97,7 @@ class HostAgent:
         if lifeline is not None:
             self.server.watch(lifeline, lambda: os._exit(0))
         self.server.serve_forever()
-        raise AssertionError("serve_forever returned")
+        raise AssertionError("the request server stopped unexpectedly")
 
     def fork_child(self, name: str, run: Callable[[], NoReturn]) -> int:
         """Fork a process of the lab's own that runs run. Returns its pid."""
@@ -115,7 +115,9 @@ class HostAgent:
     def _spawn(self, message: messages.Message, fds: list[int], caller: socket.socket) -> messages.Message:
         start = _Start.read(message)
         if len(fds) != 3:
-            raise ValueError(f"spawn expects stdin, stdout and stderr, got {len(fds)} descriptors")
+            raise ValueError(
+                f"the spawn request requires stdin, stdout and stderr, got {len(fds)} file descriptors"
+            )
         reader, writer = os.pipe2(os.O_CLOEXEC)
         gc.freeze()
         pid = os.fork()
@@ -155,7 +157,7 @@ class HostAgent:
     ) -> messages.Message:
         modules = message["modules"]
         if not isinstance(modules, list):
-            raise ValueError("preload expects a list of modules")
+            raise ValueError("the preload request requires a list of modules")
         for module in modules:
             importlib.import_module(str(module))
         return {}

@@ -177,7 +177,7 @@ def isolate_mounts(writable: Sequence[Path], visible: Sequence[Path]) -> None:
             set_read_only(folder, False, recursive=False)
     except OSError as error:
         # Linux before 5.12 has no mount_setattr: the lab works, without this guard. doctor says so.
-        print(f"the machine's files stay writable in this lab: {error}", file=sys.stderr)
+        print(f"this machine's files stay writable inside the lab: {error}", file=sys.stderr)
     handles = {
         folder: os.open(folder, os.O_PATH | os.O_DIRECTORY)
         for folder in map(str, (*writable, *visible))

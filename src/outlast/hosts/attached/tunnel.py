@@ -100,7 +100,7 @@ class Tunnel:
                 self._listeners[host, port] = await asyncio.start_server(accept, address, port)
             except OSError as error:
                 raise HostError(
-                    f"cannot listen on loopback port {port}, which clients of {self.name} need: {error.strerror}",
+                    f"cannot listen on loopback port {port} for the clients of {self.name}: {error.strerror}",
                     hint=f"configure the local program that listens on *:{port} to listen on specific addresses only",
                 ) from error
         return str(self._listeners[host, port].sockets[0].getsockname()[0])

@@ -47,7 +47,7 @@ class Wires:
         }
         self._rules.serve_on(server)
         server.serve_forever()
-        raise AssertionError("serve_forever returned")
+        raise AssertionError("the request server stopped unexpectedly")
 
     def bridge(self, address: str) -> messages.Message:
         """Make the lab's bridge and give it address (``172.28.0.1/24``)."""

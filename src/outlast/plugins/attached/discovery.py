@@ -119,12 +119,12 @@ async def _settle_identity(found: _Findings) -> None:
         listed = ", ".join(scopes or scopes_of(found.members))
         if not scopes:
             raise ClusterError(
-                f"this {found.manager} does not manage these servers: it manages {listed}, with a different system "
-                "identifier"
+                f"the specified {found.manager} does not manage these servers: it manages {listed}, which has a "
+                "different system identifier"
             )
         if len(scopes) > 1:
             raise ClusterError(
-                f"this {found.manager} manages several clusters: {listed}",
+                f"the specified {found.manager} manages several clusters: {listed}",
                 hint="add the connection string of the primary of the cluster that you want to attach",
             )
         found.scope = scopes[0]

@@ -158,7 +158,7 @@ class ManagedCluster(AttachedCluster):
     async def failover(self, target: str | None) -> str:
         """Raise UnavailableError: a promotion past a healthy primary may lose what others have written."""
         self.attached.require("failover")
-        raise AssertionError("a failover can never be allowed on an attached cluster")
+        raise AssertionError("forced failover is not supported on an attached cluster")
 
 
 def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:

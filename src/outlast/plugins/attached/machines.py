@@ -180,7 +180,7 @@ class Machines:
                 "data_directory", pid=pid, client_port=client_port, system_id=self._attached.system_id
             )
         if not directory:
-            raise HostError(f"{name}: its server is not running on the machine that `via` connects to")
+            raise HostError(f"{name}: PostgreSQL is not running on the machine specified by `via`")
         address = self._attached.node(name).address or address or ""
         self._facts[name] = MachineFacts(directory, address, port, **await agent.ask("capabilities"))
         return self._facts[name]

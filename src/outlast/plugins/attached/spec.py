@@ -378,7 +378,7 @@ class AttachedSpec:
             return None
         if act not in GRANTS and not act.startswith("faults="):
             return UnavailableError(
-                f"{self.name} is an attached cluster, where {act or 'this command'} is not available",
+                f"{act or 'this command'} is not available for {self.name}, because it is an attached cluster",
                 hint=f"use status, psql or doctor to inspect it; --allow accepts {', '.join(GRANTS)}, faults=NAME",
             )
         return UnavailableError(

@@ -99,7 +99,8 @@ async def _actions(
             remedy = containers.remedy if containers else None
             if name == "net_partition":
                 said = (
-                    f"possible only with a NetworkPolicy, which each drill tests first; without one, {reason}"
+                    "possible only with a NetworkPolicy (each drill first verifies that it is enforced); otherwise "
+                    f"{reason}"
                 )
                 found.append(Diagnosis(f"fault {name}", CheckState.NOTE, said, remedy))
             else:

@@ -229,7 +229,7 @@ class Kubectl:
         try:
             return dict(json.loads(output))
         except (ValueError, TypeError):  # the output is not shown: it may be part of a Secret
-            raise self.error(arguments, "its output is not a JSON object") from None
+            raise self.error(arguments, "the output of kubectl is not a JSON object") from None
 
 
 async def stop(process: asyncio.subprocess.Process) -> None:

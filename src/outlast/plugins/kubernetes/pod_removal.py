@@ -160,7 +160,7 @@ async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body:
     except KubectlError as error:
         if error.failure in (KubectlFailure.CONFLICT, KubectlFailure.NOT_FOUND):
             raise HostError(
-                f"{victim} was removed by something else first, so Outlast did not remove any pod"
+                f"{victim} had already been removed by another client, so Outlast did not remove any pod"
             ) from error
         raise
 

@@ -58,7 +58,9 @@ class PodWatch:
                     error = (
                         cause
                         if isinstance(cause, KubectlError)
-                        else self._kubectl.error(("watch", "pods"), "its output does not describe pods")
+                        else self._kubectl.error(
+                            ("watch", "pods"), "the output of kubectl is not a list of pods"
+                        )
                     )
                     self._set(self.pods, is_current=False, error=error)
                     report(f"cannot watch the pods: {error.message}")

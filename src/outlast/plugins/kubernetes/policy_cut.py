@@ -134,7 +134,7 @@ class PolicyCut(Fault):
         for key in pods[target].labels:
             if all(pod.labels.get(key) == pod.name for pod in pods.values()):
                 return key
-        raise self._refused("the pods have no label that contains their name")
+        raise self._refused("the pods have no label that contains the pod name")
 
     async def _reached(self, injection: Injection, timeout_s: float) -> dict[str, Any]:
         assert self._state.witness is not None
@@ -150,14 +150,14 @@ class PolicyCut(Fault):
         """Return why policies cannot be used, or "" after starting the witness."""
         if others := await self._kubectl.items("networkpolicies"):
             return (
-                f"the namespace already has the policy {others[0]['metadata']['name']}, and another policy cannot "
-                "deny traffic that it allows"
+                f"the namespace already has the policy {others[0]['metadata']['name']}, and a new policy cannot deny "
+                "traffic that an existing one allows"
             )
         machines = {pod.document["status"].get("hostIP") for pod in (await self._cluster.pods()).values()}
         if machines & {address for address, _port in await api_endpoints(self._kubectl)}:
             return (
-                "a database pod shares its node with the API server, and a policy cannot isolate a pod from its own "
-                "node"
+                "a database pod shares its node with the API server, and a NetworkPolicy cannot isolate a pod from "
+                "its own node"
             )
         await self._kubectl.create(policy_document({PROBE_LABEL: "none"}, {}), "--dry-run=server")
         python = (await self._cluster.relay_plan()).python
@@ -165,7 +165,7 @@ class PolicyCut(Fault):
             names = [await self._create_pod(stack) for stack in (passing, kept)]
             inside, witness = [await self._running(name) for name in names]
             if not await cuts_open_connections(self._kubectl, python, inside, witness):
-                return f"in a test, open connections still worked {ENFORCE_S:g} s after a policy denied them"
+                return f"open connections still worked {ENFORCE_S:g} s after a test policy denied them"
             access = MachineAccess(self._kubectl.exec_argv(witness.name), python)
             agent = await CarriedAgent.start(witness.name, access)
             kept.push_async_callback(agent.close)

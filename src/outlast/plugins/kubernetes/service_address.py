@@ -31,4 +31,4 @@ async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
         one["spec"].get("clusterIP") == addresses[0] for one in await kubectl.items("services")
     ):
         return str(addresses[0])
-    raise UnavailableError(f"{what} has no stable address that follows the primary", hint=_HINT)
+    raise UnavailableError(f"{what} has no stable IP address that routes to the primary", hint=_HINT)

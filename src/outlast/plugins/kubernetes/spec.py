@@ -117,7 +117,7 @@ class KubernetesSpec(AttachedSpec):
             )
         if not self.clients and set(self.client_machines) - {LOCAL}:
             raise problem(
-                "requires `clients`, because only this machine can use the relay", "client_machines"
+                "requires `clients`, because the relay is reachable only from this machine", "client_machines"
             )
         AttachedSpec.__post_init__(self)
 

@@ -58,7 +58,7 @@ async def start(cluster: Cluster, host: Host, probe: Probe) -> None:
     """Start Grafana or the built-in page. Raises ClusterError if a Grafana that the user specified does not start."""
     spec = cluster.spec
     if prometheus_absence(spec):
-        reason = "no data without Prometheus"
+        reason = "no data is available without Prometheus"
     else:
         try:
             if await _start_grafana(cluster, host, probe):
@@ -125,7 +125,7 @@ async def _start_grafana(cluster: Cluster, host: Host, probe: Probe) -> bool:
         await process.wait(scaled(STOP_TIMEOUT_S))
         raise
     if status is not None:
-        raise ClusterError(f"it exited with status {status}")
+        raise ClusterError(f"the process exited with status {status}")
     return True
 
 

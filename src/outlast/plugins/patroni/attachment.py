@@ -250,7 +250,7 @@ class PatroniManager:
         # A clone may have the same scope and names in another DCS.
         server = servers.get(as_name(member))
         if server is not None and server.started_otherwise(_started(about)):
-            return f"does not manage the attached server {as_name(member)}: their start times differ"
+            return f"does not manage the attached server {as_name(member)}: the reported postmaster start times differ"
         names = {one.cluster_name for one in servers.values()}
         runs_none = all(one.started_otherwise(_started(about)) for one in servers.values())
         if servers and not self._scope and scope not in names and (runs_none or not _started(about)):

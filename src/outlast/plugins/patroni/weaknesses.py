@@ -21,7 +21,7 @@ WEAKNESSES: Final = (
         "quorum-orphan",
         Expected(
             ("lost_writes", "split_brain", "replicas_equal", "outage", "recovery"),
-            "a standby that is partitioned from etcd allows another standby's promotion, but keeps confirming the "
+            "a standby that is partitioned from etcd lets another standby be promoted, but keeps acknowledging the "
             "old primary's commits",
             must=True,
         ),
@@ -31,14 +31,18 @@ WEAKNESSES: Final = (
         "quorum-switchover",
         Expected(
             ("outage", "fault_effects", "leader_changes"),
-            "the primary steps down although no standby can collect a quorum of votes",
+            "the primary steps down even though no standby can get enough votes to be promoted",
             must=True,
         ),
         lambda spec: spec.sync == "quorum",
     ),
     Weakness(
         "quorum-stale-standby",
-        Expected(("lost_writes",), "the quorum shrinks to a standby that has not caught up", must=True),
+        Expected(
+            ("lost_writes",),
+            "Patroni shrinks the synchronous quorum to a single standby that has not caught up",
+            must=True,
+        ),
         lambda spec: spec.sync == "quorum",
     ),
     Weakness(

@@ -99,18 +99,18 @@ def illegal(spec: ClusterSpec) -> str:
         return f"a pg_auto_failover cluster must have exactly one monitor, got {len(monitors)}: {', '.join(monitors)}"
     if spec.sync in ("strict", "quorum") and len(voters(spec)) < 3:
         return (
-            f"sync={spec.sync} requires two standbys, because pg_auto_failover needs one more than "
+            f"sync={spec.sync} requires two standbys, because pg_auto_failover needs one more standby than "
             "number-sync-standbys"
         )
     if spec.sync_standbys > 1 and spec.sync == "on":
         return (
-            "with pg_auto_failover, sync_standbys above 1 requires sync=quorum, because the monitor never lowers "
-            "such a value"
+            "with pg_auto_failover, sync_standbys above 1 requires sync=quorum, because the monitor never lowers a "
+            "number-sync-standbys above 1"
         )
     if spec.sync_standbys > 1 and len(voters(spec)) < spec.sync_standbys + 2:
         return (
             f"sync_standbys={spec.sync_standbys} requires {spec.sync_standbys + 1} standbys, because "
-            "pg_auto_failover needs one more than number-sync-standbys"
+            "pg_auto_failover needs one more standby than number-sync-standbys"
         )
     if spec.watchdog:
         return "pg_auto_failover does not support a watchdog; set watchdog=off"

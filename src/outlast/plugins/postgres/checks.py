@@ -36,7 +36,7 @@ CHECKS: Final = (
         limit=LimitDefinition(
             "reconnect_s",
             LimitKind.SECONDS,
-            "maximum time that a driver may be unable to write while other clients can",
+            "maximum time that a driver may be unable to write while other clients are writing successfully",
             10,
             rank=20,
         ),

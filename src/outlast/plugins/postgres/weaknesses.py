@@ -14,9 +14,9 @@ SERVER_WEAKNESSES: Final = (
         "long-fork",
         Expected(
             ("long_fork", "rw_register"),
-            "a primary and its standbys can make two writes visible in opposite orders: standbys follow the order "
-            "of the commit records in WAL, while the primary follows the order in which the transactions leave its "
-            "list of running transactions",
+            "a primary and its standbys can make two writes visible in opposite orders: standbys apply commits in "
+            "WAL order, while the primary makes them visible in the order in which they are removed from its list "
+            "of running transactions",
             anomalies=LONG_FORK,
         ),
     ),

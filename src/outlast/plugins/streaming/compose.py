@@ -48,7 +48,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         "server.pg_hba.conf": lines(hba_lines(spec)),
     }
     never_relaxed = {
-        "sync": "exported as strict, because without a cluster manager commits block when all standbys are down"
+        "sync": "exported as strict, because without a cluster manager, commits block when all standbys are down"
     }
     coverage = Coverage(
         (ROLES, "sync", "sync_strict", "sync_standbys"), never_relaxed if spec.sync == "on" and waits else {}

@@ -77,8 +77,8 @@ class StreamingContainers:
                 draft.assume(Fact.ROLES, "inferred from the service names", link.at)
                 draft.warn(
                     link.at,
-                    f"{container.name} is assumed to be a standby because of its name; none of the files shows how "
-                    "it replicates",
+                    f"{container.name} is assumed to be a standby because of its name; no replication settings were "
+                    "found for it",
                 )
             elif link.proxy:
                 draft.assume(
@@ -93,7 +93,7 @@ class StreamingContainers:
             elif link.upstream and link.upstream not in links:
                 draft.assume(
                     Fact.ROLES,
-                    f"none of the files shows which server behind {link.upstream.name} is the primary",
+                    f"cannot determine which server behind {link.upstream.name} is the primary",
                     link.at,
                 )
             else:
@@ -113,8 +113,8 @@ class StreamingContainers:
         if primary.copies > 1:
             draft.warn(
                 primary.at,
-                f"none of the files shows replication between the replicas of {primary.name}; the lab runs them as "
-                "one cluster",
+                f"no replication was detected between the replicas of {primary.name}; the lab runs them as one "
+                "cluster",
             )
         if "pgpool" not in cluster.others and draft.system == "streaming":
             is_shown = any(link and not link.is_guess for link in links.values())

@@ -192,7 +192,9 @@ async def _has_all(cluster: ReplicationCluster, target: str, lsn: int) -> None:
     async def unmet() -> str:
         held = await _received(cluster, target)
         return (
-            "" if held is not None and held.lsn > lsn else f"it has received {held} and must pass LSN {lsn}"
+            ""
+            if held is not None and held.lsn > lsn
+            else f"the standby has received WAL up to {held}, but must get past LSN {lsn}"
         )
 
     await wait_for(unmet, CATCH_UP_TIMEOUT_S, f"{target} to receive all WAL")

@@ -34,7 +34,7 @@ def answer(assessment: Assessment) -> str:
         return "There is no verdict, because no failure was tested on a real cluster."
     tested = count(len(assessment.tested), "tested failure")
     if assessment.verdict != "pass":
-        return f"There is no verdict: the results of {tested} are not enough to judge this configuration."
+        return f"There is no verdict: the results of {tested} are not enough to assess this configuration."
     text = f"This configuration survived {tested}"
     accepted = [finding for finding in findings if finding.accepted and finding.status == "confirmed"]
     if not all(map(is_intended_wait, accepted)):
@@ -81,8 +81,8 @@ def simulation_note(assessment: Assessment) -> str:
     if effort is None or not effort.scenarios:
         return "Nothing was simulated."
     return (
-        f"Simulated {count(effort.scenarios, 'scenario')} in {elapsed(effort.seconds)}. "
-        "A simulation gives no verdict: it only proposes drills for a real cluster."
+        f"Simulated {count(effort.scenarios, 'scenario')} in {elapsed(effort.seconds)}. The simulation does not "
+        "affect the verdict; it only proposes drills to run on a real cluster."
     )
 
 

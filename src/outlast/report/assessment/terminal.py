@@ -69,7 +69,7 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
         if remedy and remedy.verified and not entry.is_recommended and entry.same_fix_as is None:
             _changes(out, remedy.changes, verbose=False)
     if (recommended := assessment.recommendation) is not None:
-        proof = "verified" if recommended.verified else "NOT verified as a whole"
+        proof = "verified" if recommended.verified else "NOT verified in combination"
         out.heading(f"Recommended change: {', '.join(assignments(recommended.settings))} ({proof})")
         _changes(out, recommended.changes, verbose=False)
     omitted = {"unconfirmed finding": len(entries) - len(confirmed)}
@@ -185,7 +185,7 @@ def _settings(out: Lines, label: str, remedy: TriedRemedy, unverified: str = "NO
 
 def _recommendation(out: Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
     out.heading("Recommended change")
-    _settings(out, "Settings", remedy, "NOT verified as a whole")
+    _settings(out, "Settings", remedy, "NOT verified in combination")
     out.field("Cost", _combined_cost(remedy, entries))
     if verbose:
         out.command("Rerun", remedy.replay)

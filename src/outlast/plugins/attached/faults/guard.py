@@ -37,9 +37,9 @@ class GuardedFault(Fault):
         attached = self._cluster.attached
         if self.name not in ("switchover", *attached.offered_faults, *attached.hooks):
             offered = ", ".join(sorted(attached.offered_faults))
-            return f"on attached clusters it requires a hook; the faults available without one are {offered}"
+            return f"on attached clusters this fault requires a hook; the faults available without a hook are {offered}"
         if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
-            return f"it has not been allowed ({refusal.hint})"
+            return f"this fault has not been allowed ({refusal.hint})"
         denied = None if self.name in attached.hooks else self._cluster.denied(self.name)
         return denied or self._inner.unavailable_reason(cluster)
 

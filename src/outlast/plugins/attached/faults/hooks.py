@@ -27,8 +27,8 @@ class HookFault(SteppedFault):
         """Make sure that the proof can fail."""
         if (await self._proof(target)).bit:
             raise HostError(
-                f"the prove command of {self.name} succeeds for {target} even before the fault is injected, so it "
-                "cannot confirm the fault"
+                f"the 'prove' command of the hook {self.name} succeeds on {target} even before the fault is "
+                "injected, so it cannot confirm the fault"
             )
         hook = self._hook(target)
         return MachineAction(HERE, [self.command(hook.inject, target)], [self.command(hook.heal, target)])

@@ -58,7 +58,7 @@ def _stated(services: Mapping[str, Service], stated: str, server_port: int) -> t
     )
     if port not in ports:
         raise ConfigError(
-            f"the Service {name} has the ports {', '.join(map(str, ports))}",
+            f"cannot choose a port: the Service {name} has the ports {', '.join(map(str, ports))}",
             key="--service",
             hint=f"choose one of them with --service {name}:PORT",
         )

@@ -113,7 +113,9 @@ class CloudNativeManager(ResourceManager):
                 )
             if await self._patch(resource, {"status": _promotion(status, (target or standbys[0]).name)}):
                 return
-        raise ClusterError(f"the resource {self._resource} keeps changing, so no switchover was requested")
+        raise ClusterError(
+            f"the resource {self._resource} keeps being modified concurrently, so no switchover was requested"
+        )
 
 
 def _promotion(status: Mapping[str, Any], pod: str) -> dict[str, Any]:

@@ -133,7 +133,9 @@ class CrunchyManager(ResourceManager):
                 raise
             finally:
                 await asyncio.shield(self._restore(arguments, undo))
-        raise ClusterError(f"the resource {self._resource} keeps changing, so no switchover was requested")
+        raise ClusterError(
+            f"the resource {self._resource} keeps being modified concurrently, so no switchover was requested"
+        )
 
     def _undo_arguments(self, resource: Mapping[str, Any], trigger: str) -> list[str]:
         """Return kubectl's arguments that take a request back. They fail unless the request is still this one."""

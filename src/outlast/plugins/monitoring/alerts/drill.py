@@ -255,8 +255,8 @@ def _why_not(case: AlertCase, stage: AlertStage, throwaway: bool) -> str:
         return why
     if case.spoils(stage) and not throwaway:
         return (
-            f"{stage.cluster.spec.system} cannot recover from this fault automatically, so it is only tested without "
-            "--lab"
+            f"{stage.cluster.spec.system} cannot recover from this fault automatically, so it is tested only in a "
+            "temporary lab (without --lab)"
         )
     return ""
 

@@ -240,7 +240,8 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
         elif (tag := re.sub("^PATRONI_TAGS?_", "", key).lower()) in _TAGS and value and tag not in node.tags:
             draft.warn(
                 value.at,
-                f"the {tag} tag of {node.name} is ignored: none of the files shows that the image reads this variable",
+                f"the {tag} tag of {node.name} is ignored, because Outlast cannot confirm that the image reads this "
+                "variable",
             )
 
 

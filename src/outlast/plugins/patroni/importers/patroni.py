@@ -101,7 +101,7 @@ def _defaults(walk: Walk) -> None:
     draft.default(
         ("watchdog",),
         False,
-        "Patroni's default mode (automatic) has no effect unless a watchdog device is set up",
+        "Patroni's default watchdog mode (automatic) has no effect unless a watchdog device is set up",
     )
 
 

@@ -1,5 +1,5 @@
 # Three Patroni nodes and three etcd members, behind HAProxy.
-# A port in `ports` is replaced by a free port if it is in use. --set ports={} assigns free ports to everything.
+# If a port listed in `ports` is in use, a free port is used instead. Use --set ports={} to choose all ports that way.
 system: patroni
 nodes: [patroni-node-1, patroni-node-2, patroni-node-3]
 dcs: [etcd-node-1, etcd-node-2, etcd-node-3]

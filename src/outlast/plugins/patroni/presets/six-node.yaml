@@ -1,5 +1,5 @@
 # Six Patroni nodes: one primary, two standbys and three read-only replicas. The 30-minute soak uses this cluster.
-# A port in `ports` is replaced by a free port if it is in use. --set ports={} assigns free ports to everything.
+# If a port listed in `ports` is in use, a free port is used instead. Use --set ports={} to choose all ports that way.
 system: patroni
 nodes:
   - {name: pg-node-1, role: primary}

@@ -1,5 +1,5 @@
 # Three pg_auto_failover nodes and a monitor, with the healthcare dataset.
-# A port in `ports` is replaced by a free port if it is in use. --set ports={} assigns free ports to everything.
+# If a port listed in `ports` is in use, a free port is used instead. Use --set ports={} to choose all ports that way.
 system: pg_auto_failover
 subnet: 172.28.0.0/24
 nodes:

@@ -209,7 +209,7 @@ class Balancer:
             ):
                 raise ApiError(
                     409,
-                    f"cannot attach {backend.name}: it accepts writes, and so does another node",
+                    f"cannot attach {backend.name}: both it and another node accept writes",
                     "make it a standby of the current primary first",
                 )
             if backend.pool.attached:

@@ -113,7 +113,7 @@ async def restore(
                 # A restore point says not when it was made: it may be older than the newest backup.
                 if last == len(chosen) or _TOO_SHORT not in error.message:
                     raise
-    raise AssertionError("no backup was chosen")
+    raise AssertionError("no backup was selected for the restore")
 
 
 @asynccontextmanager

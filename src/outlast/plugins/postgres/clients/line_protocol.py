@@ -53,7 +53,7 @@ class LineRecorder:
             self._complete(
                 next(iter(self._open)),
                 Outcome.INFO,
-                f"the program started {OPEN_MAX} more operations without reporting this one",
+                f"the program started {OPEN_MAX} more operations without reporting the outcome of this one",
             )
         self._open[number] = self._free.pop()
         self._recorder.invoke(self._open[number], self._function, number, now_ns())

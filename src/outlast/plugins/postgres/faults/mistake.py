@@ -45,7 +45,7 @@ class Mistake(SqlFault):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs something that can bring the rows back."""
         if not cluster.spec.backup:
-            return "the rows could not be restored without a backup; use --set backup=on"
+            return "this fault requires a backup to restore the deleted rows from; use --set backup=on"
         return super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:

@@ -139,7 +139,7 @@ def _some_page(path: Path, rng: random.Random, *, first: bool) -> tuple[int, byt
                     return number * PAGE_BYTES, page
     except OSError as error:
         raise HostError(f"cannot read {path}: {error.strerror}") from error
-    raise HostError(f"{path} has no page with data in its second half")
+    raise HostError(f"cannot corrupt {path}: none of its pages has data in the second half")
 
 
 def _page(injection: Injection, target: str) -> dict[str, str]:

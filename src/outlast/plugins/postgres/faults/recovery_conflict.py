@@ -43,7 +43,7 @@ class RecoveryConflict(LongTransaction):
         primary = (await cluster.view()).primary
         if primary is None or primary in injection.targets:
             raise HostError(
-                f"{self.name} requires a standby as its target and a running primary",
+                f"{self.name} requires a running primary, and a standby as its target",
                 hint="use the target one-standby",
             )
         await super().act(cluster, injection)

@@ -80,7 +80,9 @@ class Upgrade(Fault):
         node, noted = injection.targets[0], injection.details
         programs, since = await _running(cluster, node)
         bit = since != noted["since"] and noted["to"] in programs.split()
-        return Effect(bit, f"{node} ran {noted['from']}, and has been running {programs} since {since}")
+        return Effect(
+            bit, f"{node} previously ran {noted['from']}, and has been running {programs} since {since}"
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Start what an upgrade has stopped. One that is complete stays."""
@@ -168,7 +170,7 @@ class LogicalUpgrade(MajorUpgrade):
         if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             return "logical decoding is required; use --set postgresql.parameters.wal_level=logical"
         if len(spec.nodes) < (3 if spec.sync == "strict" else 2):
-            return "a spare standby that commits do not wait for is required; use --set nodes=3"
+            return "this upgrade requires a spare standby that commits do not depend on; use --set nodes=3"
         return super().refusal(spec)
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:

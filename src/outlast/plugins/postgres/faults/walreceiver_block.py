@@ -99,7 +99,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         return (
             super().unavailable_reason(cluster)
             if isinstance(cluster, HasLogs)
-            else "access to the server log is required"
+            else "this fault requires access to the server log"
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:

@@ -102,7 +102,9 @@ def check_nodes(draft: Draft) -> None:
         strangers = [node for node in others if node in draft.nodes]
         if unmatched and strangers and draft.options.nodes is None:
             names = ", ".join(node.name for node in strangers)
-            draft.assume(Fact.NODES, "servers with different names and addresses are different nodes")
+            draft.assume(
+                Fact.NODES, "servers with different names and addresses are treated as separate nodes"
+            )
             draft.warn(
                 strangers[0].at,
                 f"cannot match {names} to {unmatched} of {file} by name or address, so each counts as a separate "

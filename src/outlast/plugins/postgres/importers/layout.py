@@ -199,7 +199,8 @@ def _dcs(draft: DraftState, *, placed: bool) -> JsonValue:
     if count % 2 == 0:
         at = next(iter(draft.dcs.values()))
         draft.change(
-            at, f"the {count} etcd members are reduced to {count - 1}, with the same fault tolerance"
+            at,
+            f"the lab runs {count - 1} etcd members instead of {count}, which gives the same fault tolerance",
         )
         count -= 1
     node_hosts = {host for node in draft.nodes for host in node.hosts}

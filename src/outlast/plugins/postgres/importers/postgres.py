@@ -191,9 +191,7 @@ def _why_no_hba(fields: list[str]) -> str:
     ):
         return "the rule refers to another file"
     if kind in ("hostssl", "hostgssenc"):
-        return (
-            "the rule matches no connections without TLS; set tls=on to enable TLS with the lab's own rules"
-        )
+        return "the rule applies only to encrypted connections; set tls=on to enable TLS with the lab's own rules"
     place = 3 if kind == "local" else 4
     if kind != "local" and re.fullmatch(r"[0-9.]+", "".join(fields[4:5])) and "/" not in fields[3]:
         place = 5  # an address and its mask

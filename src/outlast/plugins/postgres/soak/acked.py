@@ -146,7 +146,7 @@ def _lost(ops: Ops, values: I64, named: Container[object]) -> list[str]:
     gone = inserts[~np.isin(ops.value[inserts], values.reshape(-1, len(ROW_FIELDS))[:, 1])]
     rows = [(int(list_of(ops, index)[0]), int(ops.value[index])) for index in gone.tolist()]
     return [
-        f"row {row} ({row_name(number)}) is missing, and another row has its id"
+        f"row {row} ({row_name(number)}) is missing, and its ID was reused by another row"
         for row, number in rows
         if row not in named
     ]

@@ -121,7 +121,7 @@ class Director(RunDriver):
         self._subject = ClusterSubject(cluster, prepared, self._request, self._folder, self._observer)
         self._open(primary, self._targets)
         result = await self._subject.run(self)
-        assert self._figures is not None, "a run that is stored was measured"
+        assert self._figures is not None, "cannot store the run: its measurements are missing"
         close(self._diary, result, cluster, self._figures)
         return result
 

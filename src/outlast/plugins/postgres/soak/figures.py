@@ -223,7 +223,7 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
             "validations",
             compared,
             planned,
-            f"{compared} of {planned} validations compared every node"
+            f"{compared} of {planned} validations were able to compare all nodes"
             + (f"; {blind[0].message}" if blind else ""),
             tuple(blind),
         ),

@@ -221,7 +221,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
     """The partition test: the cut-off primary is noticed and replaced, two never take writes at once, all heals."""
     cluster = stage.cluster
     if not isinstance(cluster, HasLeaderRecord):
-        raise UnavailableError(f"{cluster.spec.system} does not keep a record of the intended primary")
+        raise UnavailableError(f"{cluster.spec.system} does not record which node should be the primary")
     leads = cluster
     old = await toolkit.primary(stage)
     limit = max(DETECTED_S_MAX, cluster.model.outage_s)

@@ -95,7 +95,7 @@ async def _preferred_zone(stage: Stage) -> Sequence[Finding]:
 CHECKS: Final = (
     SuiteCheck(
         "commit-latency",
-        "A synchronous commit takes one round trip to the other site, and a local commit takes none",
+        "A synchronous commit takes one round trip to the other site, while a local commit does not",
         _commit_latency,
         needs=("has-servers",),
         settings=(

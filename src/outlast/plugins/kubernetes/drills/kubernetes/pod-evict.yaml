@@ -5,7 +5,7 @@ title: Evict the primary's pod and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:
   - {at: 3s, fault: pod_evict, on: primary, heal: 0s}
-duration: 4m  # upper limit; CloudNativePG gives a primary three minutes to shut down
+duration: 4m  # maximum duration; CloudNativePG gives a primary three minutes to shut down
 until: recovered
 recovery: 90s
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true}

@@ -119,7 +119,7 @@ class Scheduler:
                 at, _, what, ticket = heappop(queue)
                 steps = steps + 1 if at == self.now else 0
                 if what is None or steps > _STEPS_AT_ONCE_MAX:
-                    raise RuntimeError("virtual time has stopped advancing")
+                    raise RuntimeError("the simulation is stuck: virtual time has stopped advancing")
                 self.now = at
                 if ticket < 0:
                     what()

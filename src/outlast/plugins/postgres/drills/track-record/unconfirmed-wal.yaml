@@ -2,7 +2,7 @@
 # Method: replication is blocked under load. The primary keeps writing WAL while its commits wait, and Patroni
 # publishes its WAL position. The primary is powered off before the standbys receive that WAL, and stays off.
 # Source: patroni#3703. With maximum_lag_on_failover=0, no standby ever becomes eligible for promotion.
-title: Power off a primary that has WAL that no standby has confirmed
+title: Power off the primary before any standby has received its latest WAL
 cluster: {sync: strict, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

@@ -175,7 +175,7 @@ class _Received:
                     else ("offset-ahead", "the consumer")
                 )
                 return cause, f"{who} resumed at {offset}, skipping new commits on timeline {timeline}"
-        return "unexplained", f"the stream passed {format_lsn(lsn)} without delivering row {value}"
+        return "unexplained", f"the stream advanced past {format_lsn(lsn)} without delivering row {value}"
 
 
 def _is_invalidation(broke: StreamBroke) -> bool:

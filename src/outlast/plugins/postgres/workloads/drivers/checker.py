@@ -296,8 +296,8 @@ class Reconnect:
         window = {"from_s": 0.0, "until_s": (history.end_ns - history.start_ns) / NS_PER_S}
         evidence = tuple(
             Evidence(
-                f"{score.setup} could not write for {score.outage_s:.1f} s, including {score.delay_s:.1f} s in which "
-                "other clients could",
+                f"{score.setup} could not write for {score.outage_s:.1f} s, including {score.delay_s:.1f} s during "
+                "which other clients were able to write",
                 details={"score": asdict(score), **window},
             )
             for score in sorted(
