@@ -16,8 +16,9 @@ import click
 
 from outlast.checkers.transactions.consistency import LEVELS, PROSCRIBED
 from outlast.checkers.transactions.glossary import ANOMALIES
+from outlast.cli.command_table import GROUPS
 from outlast.cli.examples import EXAMPLES
-from outlast.cli.main import GROUPS, outlast_command
+from outlast.cli.main import outlast_command
 from outlast.cli.tools.schemas import schema
 from outlast.config import drill_suites, load_drill
 from outlast.config.limits import LIMITS

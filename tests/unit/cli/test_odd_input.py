@@ -76,7 +76,7 @@ def test_a_deeply_nested_history_is_refused_with_its_line(
     file = tmp_path / "deep.edn"
     file.write_text("\n" + opener * 3000 + {"[": "]", "(": ")"}.get(opener, "}") * 3000)
     assert run(["check", str(file), "--format", "jepsen-edn", "--model", "register"]) == USAGE
-    assert "deep.edn:2: is nested deeper" in capsys.readouterr().err
+    assert "deep.edn:2: values are nested more than 100 levels deep" in capsys.readouterr().err
 
 
 def test_a_load_program_that_is_not_there_is_named(capsys: pytest.CaptureFixture[str]) -> None:

@@ -78,7 +78,7 @@ def test_the_doctor_claims_nothing_about_its_data(spec: ClusterSpec) -> None:
 def test_its_exports_are_refused(spec: ClusterSpec) -> None:
     with pytest.raises(UnavailableError, match="store has no configuration files to export"):
         config_files(spec)
-    with pytest.raises(UnavailableError, match=r"written for patroni, .*, not for store"):
+    with pytest.raises(UnavailableError, match=r"cannot export store .*: patroni, "):
         compose_project(spec)
 
 

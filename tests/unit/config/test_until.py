@@ -66,5 +66,5 @@ def test_a_drill_built_in_code_is_refused_too() -> None:
 
 
 def test_the_driver_kit_needs_the_full_duration() -> None:
-    with pytest.raises(ConfigError, match="whole duration"):
+    with pytest.raises(ConfigError, match="full duration"):
         plan_drill(load_drill(SHIPPED, ["until=recovered", "workload=drivers", "checks={}"]), None)

@@ -79,7 +79,7 @@ async def test_loss_on_a_lossy_link_is_seen_to_bite() -> None:
     ("name", "on", "given", "words"),
     [
         ("host_power_off", "link:us-eu-1", {}, "only network faults"),
-        ("host_power_off", "zone:asia", {}, "has no zone:asia"),
+        ("host_power_off", "zone:asia", {}, "zone:asia does not exist"),
         ("net_delay", "link:us-eu-1", {"peers": "dcs"}, "both ends"),
         ("net_partition", "link:us-eu-1", {"kind": "halves"}, "kind=halves"),
     ],

@@ -33,5 +33,5 @@ def test_the_hosts_file_lists_the_nodes_only_when_asked_to(way, is_listed):
 
 def test_names_need_patroni_and_a_name_server():
     assert "requires a DNS service" in illegal_hostnames(load_cluster("patroni", ["hostnames=dns"]))
-    with pytest.raises(ConfigError, match="needs Patroni"):
+    with pytest.raises(ConfigError, match="requires Patroni"):
         load_cluster("streaming", ["hostnames=dns", WITH_DNS])

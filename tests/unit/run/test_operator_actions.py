@@ -129,4 +129,4 @@ def test_a_stored_action_appears_in_json_terminal_and_page(tmp_path: Path) -> No
     print_run(Console(file=terminal, width=200), report)
     assert "Operator action  at 6.0 s, attach on n2: Outlast attached <it>" in terminal.getvalue()
     assert "turned off: start" in terminal.getvalue()
-    assert '<td>n2</td><td class="wide">attached &lt;it&gt;</td>' in run_page(history, document, tmp_path)
+    assert '>n2</td><td class="wide">attached &lt;it&gt;</td>' in run_page(history, document, tmp_path)

@@ -19,7 +19,7 @@ from outlast.clock import now_ns
 from outlast.history.history import Said
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument, load_run, save_run
-from outlast.report.html.narrative import story
+from outlast.report.html.page import run_page
 from outlast.run.cause_rules import rules_of
 from outlast.run.node_logs import LOG_BYTES_MAX, store_logs
 from outlast.run.said import SAID_MAX, what_was_said
@@ -116,7 +116,7 @@ def test_the_end_of_a_long_log_is_stored_and_says_what_is_not(
     assert text.endswith("a line of a log\n")
 
 
-def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_story(tmp_path: Path) -> None:
+def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_page(tmp_path: Path) -> None:
     said = (Said(s(1), "n1", "patroni", "WARNING: early"), Said(s(4), "n2", "patroni", REFUSAL, 30))
     asked = [Row(500 + number, 3.1 + number, outcome=Outcome.FAIL) for number in range(56)]
     history = replace(Story([*steady(0, 3), *asked], faults=[fault(3)], end=60).history(), said=said)
@@ -124,6 +124,6 @@ def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_story(t
     assert finding.verdict is Verdict.FAIL
     assert finding.evidence[-1].message == f"4.000 s: patroni on n2: {REFUSAL} (30 times)"
     assert not any("early" in one.message for one in finding.evidence)
-    assert any(REFUSAL in moment.text for moment in story(history, (), (), 60))
     save_run(tmp_path, history, RunDocument("d", "patroni", "fast", 1, "", ""))
     assert load_run(tmp_path)[0].said == said
+    assert REFUSAL in run_page(*load_run(tmp_path), tmp_path)

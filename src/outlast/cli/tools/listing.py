@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from outlast.cli.command_table import GROUPS
 from outlast.cli.console import ERR, OUT, table
 from outlast.cli.options import json_option
 from outlast.cli.output import print_json, run_async, warn
@@ -179,8 +180,6 @@ def _alerts() -> list[dict[str, JSON]]:
 
 
 def _commands() -> list[dict[str, JSON]]:
-    from outlast.cli.main import GROUPS
-
     return [
         {"name": name, "group": purpose, "about": summary}
         for purpose, group in GROUPS.items()

@@ -172,6 +172,10 @@ def _tokens(text: str) -> Iterator[re.Match[str]]:
         check_deadline()
 
 
+def _error_at(message: str, text: str, offset: int, file: str | None) -> HistoryError:
+    return HistoryError(message, file=file, line=line_of(text, offset))
+
+
 def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX) -> list[tuple[Any, int]]:
     """Return the forms of an EDN text, each with the offset at which it begins.
 
@@ -193,10 +197,7 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
         if token in _CLOSER:
             start = match.start(1)
             if depth == depth_max:
-                line = line_of(text, start)
-                raise HistoryError(
-                    f"values are nested more than {DEPTH_MAX} levels deep", file=file, line=line
-                )
+                raise _error_at(f"values are nested more than {DEPTH_MAX} levels deep", text, start, file)
             stack.append((token, items, start))
             items = []
             if depth == 0 and not starts:
@@ -218,12 +219,10 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
             continue
         elif first == "#" and token[1:2] != "#":
             if len(token) == 1:
-                raise HistoryError("expected a tag after #", file=file, line=line_of(text, start))
+                raise _error_at("expected a tag after #", text, start, file)
             continue
         elif first == "\\" and len(token) == 1:
-            raise HistoryError(
-                "expected a character after the backslash", file=file, line=line_of(text, start)
-            )
+            raise _error_at("expected a character after the backslash", text, start, file)
         else:
             try:
                 value = atoms[token]
@@ -239,10 +238,9 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
             inner_starts.append(start)
     if stack:
         opener, _, start = stack[-1]
-        line = line_of(text, start)
-        raise HistoryError(f"unexpected end of file: the {opener} is never closed", file=file, line=line)
+        raise _error_at(f"unexpected end of file: the {opener} is never closed", text, start, file)
     if forms and forms[-1] is _DISCARD:
-        raise HistoryError("expected a value after #_ or ^", file=file, line=line_of(text, len(text)))
+        raise _error_at("expected a value after #_ or ^", text, len(text), file)
     if len(forms) == 1 and isinstance(forms[0], list):
         return list(zip(forms[0], inner_starts, strict=True))
     return list(zip(forms, starts, strict=True))
