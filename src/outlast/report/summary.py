@@ -21,6 +21,8 @@ _LOSS_CHECKS: Final = ("lost_writes", "restorable")
 _WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
 _DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
 OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
+_INSTANT_DETECTION_S: Final = 1.0
+_LATE_OUTAGE_S: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +125,7 @@ def summarize(run: RunReport) -> RunSummary:
         run.verdict,
         _headline(run, problems, _problems(own)),
         _data_loss(run, loss),
-        _downtime(run, outage),
+        _downtime(run, outage, loss),
         _split_brain(run, split),
         tuple(check for check in problems[1:] if check not in stated),
         _explanations(run, problems),
@@ -210,7 +212,7 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
     return Statement(label, value, detail, stated, check.verdict)
 
 
-def _downtime(run: RunReport, check: CheckResult | None) -> Statement:
+def _downtime(run: RunReport, check: CheckResult | None, loss: CheckResult | None) -> Statement:
     label = "Downtime (RTO)"
     if check is None or (outage_s := _number(check.value)) is None:
         return _unmeasured(label, check)
@@ -222,6 +224,9 @@ def _downtime(run: RunReport, check: CheckResult | None) -> Statement:
         for key, name in OUTAGE_PHASES.items()
         if (seconds := _number(phases[key])) is not None
     ]
+    start_s = _number(_details(check).get("from_s"))
+    if start_s is not None and was_detected_before_outage(run, start_s, _number(phases["detect_s"])):
+        parts = []
     if _details(check).get("ended") is False:
         value, detail = f"at least {value}", "still unavailable when the workload ended"
     elif run.fast_forward:
@@ -230,8 +235,28 @@ def _downtime(run: RunReport, check: CheckResult | None) -> Statement:
         detail = check.summary
     else:
         detail = ", ".join(parts) or ("the longest outage" if len(run.faults) > 1 else "")
+    if loss is not None and _includes_lost_writes(check, loss):
+        detail = "; ".join(filter(None, (detail, "writes that were later lost count as downtime")))
     stated = "" if limit is None else f"at most {_limit_seconds(limit)}"
     return Statement(label, value, detail, stated, check.verdict if check.judged else None)
+
+
+def was_detected_before_outage(run: RunReport, start_s: float, detect_s: float | None) -> bool:
+    """Return whether clients were still served while the failure was being detected.
+
+    The phases of such an outage mislead: they start with the outage, so detection seems to have taken no time.
+    """
+    begun = (fault.at_s if fault.start_s is None else fault.start_s for fault in run.faults)
+    fault_s = max((at_s for at_s in begun if at_s < start_s + _INSTANT_DETECTION_S), default=start_s)
+    return detect_s is not None and detect_s < _INSTANT_DETECTION_S and start_s - fault_s > _LATE_OUTAGE_S
+
+
+def _includes_lost_writes(outage: CheckResult, loss: CheckResult) -> bool:
+    start_s, end_s = (_number(_details(outage).get(key)) for key in ("from_s", "until_s"))
+    first_s, last_s = (_number(_details(loss).get(key)) for key in ("lost_from_s", "lost_until_s"))
+    if start_s is None or end_s is None or first_s is None or last_s is None:
+        return False
+    return first_s < end_s and last_s > start_s
 
 
 def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:

@@ -8,7 +8,7 @@ from reports import run_of
 from outlast.checkers.base import Evidence, Verdict
 from outlast.checkers.causes.cause import Cause, SettingChange
 from outlast.report.findings import CheckResult
-from outlast.report.run_report import Expectation
+from outlast.report.run_report import Expectation, FaultReport, OutagePhases
 from outlast.report.summary import summarize
 
 PASS, FAIL, UNKNOWN, INVALID = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN, Verdict.INVALID
@@ -102,3 +102,26 @@ def test_the_remainder_counts_cases_that_were_not_stored(omitted: int | None) ->
         "lost_writes", FAIL, "", anomalies={"lost": 2410}, evidence=(Evidence(""),) * 20, omitted=omitted
     )
     assert (check.remainder(5), check.remainder(50)) == (2405, 2390)
+
+
+@pytest.mark.parametrize(
+    ("fault_s", "lost_until_s", "detail"),
+    [
+        (24.5, 20.0, "detection 0.0 s, promotion 1.5 s, reconnection 24.5 s"),
+        (5.0, 20.0, ""),
+        (5.0, 50.4, "writes that were later lost count as downtime"),
+    ],
+    ids=["phases", "detected before the outage", "lost writes in the outage"],
+)
+def test_downtime_has_only_details_that_explain_it(fault_s: float, lost_until_s: float, detail: str) -> None:
+    gap = Evidence("", (), {"from_s": 24.6, "until_s": 50.6})
+    lost = Evidence("", (), {"lost_from_s": 19.0, "lost_until_s": lost_until_s})
+    run = run_of(
+        "x",
+        "fail",
+        CheckResult("outage", PASS, "", 26.0, 30.0, evidence=(gap,)),
+        CheckResult("lost_writes", FAIL, "", 3, 0, evidence=(lost,)),
+        outage=OutagePhases(0.03, 1.5, 24.47),
+        faults=(FaultReport("process_kill", ("n1",), {}, fault_s, fault_s, None, True, "", ()),),
+    )
+    assert summarize(run).downtime.detail == detail

@@ -175,7 +175,9 @@ rules:
       - &manager-down {log: fault, node: subject, match: '^process_(kill|pause) .*process=(manager|patroni)'}
     quote:
       - &promotion {log: patroni, node: other, match: &promoted 'promoted self to leader by acquiring session lock'}
-    remedy: &watchdog "Enable the watchdog: set watchdog=on in Outlast, or set watchdog.mode to required in patroni.yml."
+    remedy: >-
+      Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast). A failover can still
+      lose commits unless synchronous_mode is on too (sync=on).
     permanent: true
 
   - id: woke-as-primary
@@ -185,7 +187,7 @@ rules:
     when:
       - {log: fault, node: subject, at: start, match: '^host_frozen'}
     quote: [*promotion]
-    remedy: Enable synchronous replication (sync=on), so that the old primary cannot acknowledge commits.
+    remedy: Turn on Patroni's synchronous_mode (sync=on in Outlast), so that the old primary cannot acknowledge commits.
     permanent: true
 
   - id: manager-down-without-watchdog
@@ -196,7 +198,7 @@ rules:
       Patroni on {node} was down and no watchdog fenced the node, so clients stayed connected to it although
       {outcome}.
     when: [*manager-down, *promotion]
-    remedy: *watchdog
+    remedy: "Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast)."
 
   - id: back-within-ttl
     explains: [outage, no-failover]
@@ -260,6 +262,15 @@ rules:
     fallback: true
 
 remedies:
+  asynchronous-replication: >-
+    Turn on synchronous replication: set Patroni's synchronous_mode to true (sync=on in Outlast). To never fall back to
+    asynchronous commits, also set synchronous_mode_strict (sync=strict).
+  synchronous-standby-wait: >-
+    Let any standby confirm a commit: set Patroni's synchronous_mode to quorum (sync=quorum in Outlast). Or lower
+    wal_sender_timeout.
+  promoted-standby-lacked-commits: >-
+    Make commits wait for more standbys: raise Patroni's synchronous_node_count (sync_standbys in Outlast). If they
+    already wait for all, fence the old primary before promoting a standby.
   shutdown-waits-for-walsender: >-
     Set patroni.primary_stop_timeout (requires synchronous mode), or lower wal_sender_timeout.
   timeline-forked: >-

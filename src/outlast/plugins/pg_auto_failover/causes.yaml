@@ -72,6 +72,17 @@ rules:
       - {log: postgresql, node: monitor, match: *to-wait-primary}
       - *gone
     quote: [*unhealthy]
-    remedy: Enable synchronous replication (sync=on), so that the old primary cannot acknowledge commits.
+    remedy: >-
+      Set replication-quorum to true on the nodes (sync=on in Outlast), so that the old primary cannot acknowledge
+      commits.
     permanent: true
     fallback: true
+
+remedies:
+  asynchronous-replication: >-
+    Turn on synchronous replication: set replication-quorum to true on the nodes (sync=on in Outlast). To never fall
+    back to asynchronous commits, also set number-sync-standbys to at least 1 (sync=strict).
+  synchronous-standby-wait: Keep a second standby with replication-quorum set to true, or lower wal_sender_timeout.
+  promoted-standby-lacked-commits: >-
+    Make commits wait for more standbys: raise number-sync-standbys (sync_standbys in Outlast). If that is not possible,
+    fence the old primary before promoting a standby.

@@ -39,7 +39,7 @@ rules:
       - &promoted {log: failover, match: 'is promoted'}
     remedy: >-
       Set pgpool.primary_lease, so that the primary stops when it loses contact with Pgpool-II, or enable synchronous
-      replication (sync=on).
+      replication with synchronous_standby_names (sync=on in Outlast).
     permanent: true
 
   - id: standby-detached

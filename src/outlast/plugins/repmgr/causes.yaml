@@ -76,7 +76,9 @@ rules:
     when:
       - &promoting {log: repmgrd, node: other, match: &promotes 'will now promote itself|this node is promotion candidate, promoting'}
     quote: [*gave-up]
-    remedy: &fence Enable synchronous replication (sync=on), and set repmgr.child_nodes_disconnect_command=fence.
+    remedy: &fence >-
+      List the standbys in synchronous_standby_names (sync=on in Outlast), and set child_nodes_disconnect_command in
+      repmgr.conf to a script that stops PostgreSQL (repmgr.child_nodes_disconnect_command=fence).
     permanent: true
 
   - id: not-fenced
@@ -98,7 +100,9 @@ rules:
     quote:
       - *gave-up
       - {log: repmgrd, node: subject, match: 'child_nodes_disconnect_command'}
-    remedy: Enable synchronous replication (sync=on), or lower repmgr.child_nodes_disconnect_timeout.
+    remedy: >-
+      List the standbys in synchronous_standby_names (sync=on in Outlast), or lower
+      repmgr.child_nodes_disconnect_timeout.
 
   - id: timeline-forked
     explains: [node-behind]

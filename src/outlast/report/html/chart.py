@@ -28,6 +28,7 @@ from outlast.report.html.lanes import (
     Bar,
     ChartData,
     Lane,
+    after_workload,
     fault_bars,
     fault_lane,
     lock_lanes,
@@ -45,6 +46,14 @@ FINE_SERIES_OPS: Final = 4.0
 """Ops a fine bucket must hold on average to be worth drawing."""
 
 LAG_GAP_S: Final = 2.6
+
+_KEY: Final = {
+    "fault": "fault in effect",
+    "toothless": "fault without effect",
+    "promotion": "promotion",
+    "silent": "no answer to Outlast's probes (down, starting, stopping or cut off)",
+    "free": "no leader",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +99,15 @@ class Chart:
     panels: tuple[ChartPanel, ...]
     lanes: tuple[Lane, ...]
     series: Series | None = None
+    idle: Bar | None = None
+
+    @property
+    def key(self) -> list[tuple[str, str]]:
+        """The kind and the meaning of each mark in this chart that does not explain itself."""
+        bars = (*self.bands, *self.marks, *(bar for lane in self.lanes for bar in lane.bars))
+        kinds = {"silent" if bar.kind == "unseen" else bar.kind for bar in bars}
+        marks = [(kind, meaning) for kind, meaning in _KEY.items() if kind in kinds]
+        return [*marks, ("idle", self.idle.title)] if self.idle else marks
 
 
 def run_chart(data: ChartData) -> Chart:
@@ -129,6 +147,7 @@ def _chart(data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves
         panels=tuple(panels),
         lanes=(*fault_lane(data, frame), *node_lanes(data, frame), *lock_lanes(data, frame)),
         series=coarse,
+        idle=after_workload(data, frame),
     )
 
 

@@ -12,7 +12,7 @@ from outlast.history.history import JSON, History
 from outlast.history.wording import percent_beside, rounded_seconds
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import RunReport
-from outlast.report.summary import OUTAGE_PHASES, Statement, summarize
+from outlast.report.summary import OUTAGE_PHASES, Statement, summarize, was_detected_before_outage
 
 FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_writers_s": "split_brain"}
 """The checks behind the three main figures."""
@@ -171,6 +171,8 @@ def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> 
         widest = max(gap.seconds, model_s or 0, limit_s or 0, 1e-9) * 1.001
         parts = {"detect": gap.detect_s, "promote": gap.promote_s, "route": gap.route_s}
         known = {name: seconds for name, seconds in parts.items() if seconds is not None}
+        if was_detected_before_outage(run, seconds_in(history, gap.start_ns), gap.detect_s):
+            known = {}
         splits.append(
             OutageSplit(
                 workload,

@@ -17,6 +17,7 @@ from outlast.report.html.series import OpTimes
 from outlast.report.nodes import lock_stretches, node_names, store_leaders, stretches
 
 BANDS_MAX: Final = 200
+IDLE_SHARE_MIN: Final = 0.005
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +75,7 @@ def _node_lane(data: ChartData, frame: TimeFrame, node: str) -> Lane:
     for stretch in stretches(history, node, data.end_s):
         if not frame.shows(stretch.start_s, stretch.end_s):
             continue
-        label = {"silent": "unreachable", "unseen": ""}.get(
+        label = {"silent": "not answering", "unseen": ""}.get(
             stretch.role, f"{data.roles.of(stretch.role)} · {data.roles.timeline} {stretch.timeline}"
         )
         label += " · async" if stretch.durability in ("async", "local", "off") else ""
@@ -141,7 +142,13 @@ def _fault_bar(frame: TimeFrame, number: int, fault: FaultRecord, start_s: float
     kind = "fault" if fault.effective is not False else "toothless"
     title = f"fault {number}: {fault_words(fault)}, {start_s:.1f} to {end_s:.1f} s, {effect}"
     title += f"; {note}" if (note := ending_note(fault.ending, fault.ending_evidence)) else ""
-    return _bar(frame, start_s, end_s, kind, fault.fault, title)
+    return _bar(frame, start_s, end_s, kind, _fault_label(fault), title)
+
+
+def _fault_label(fault: FaultRecord) -> str:
+    """Return ``process_kill (manager)``: the fault, and the process or the variant if it has one."""
+    which = fault.params.get("process") or fault.params.get("kind")
+    return f"{fault.fault} ({which})" if which else fault.fault
 
 
 def _fault_times(data: ChartData, fault: FaultRecord) -> tuple[float, float]:
@@ -156,7 +163,7 @@ def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
         start_s, end_s = _fault_times(data, fault)
         if frame.shows(start_s, end_s):
             band = _fault_bar(frame, number, fault, start_s, end_s)
-            bars.append(replace(band, text=f"{fault.fault} · {', '.join(fault.targets)}"))
+            bars.append(replace(band, text=f"{band.text} · {', '.join(fault.targets)}"))
     placed = _packed(bars, first_row=0)
     return (Lane("Faults", tuple(placed), max(bar.row for bar in placed) + 1, "faults"),) if placed else ()
 
@@ -195,6 +202,17 @@ def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
                 marks.append(Bar(frame.percent(stretch.start_s), 0, "promotion", label, title))
             led = stretch.timeline if stretch.role == "primary" else led
     return marks
+
+
+def after_workload(data: ChartData, frame: TimeFrame) -> Bar | None:
+    """Return the time after the workload's end, in which no operations are sent; None if the frame has next to none."""
+    if not data.history.end_ns:
+        return None
+    end_s = seconds_in(data.history, data.history.end_ns)
+    if frame.end_s - end_s < frame.seconds * IDLE_SHARE_MIN:
+        return None
+    title = f"the workload ended at {end_s:.1f} s"
+    return _bar(frame, end_s, frame.end_s, "idle", "workload ended", title)
 
 
 def lock_lanes(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:

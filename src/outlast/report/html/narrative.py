@@ -195,7 +195,7 @@ def _roles(history: History, end_s: float, names: RoleNames) -> Iterator[Narrati
 
 def _change(node: str, before: Stretch, now: Stretch, led: int, names: RoleNames) -> str:
     if now.role == "silent":
-        return f"{node} became unreachable." if before.role in ("primary", "standby") else ""
+        return f"{node} stopped answering Outlast's probes." if before.role in ("primary", "standby") else ""
     if now.role == "primary" and (before.role != "primary" or before.timeline != now.timeline):
         became = "came back as" if led == now.timeline else "became"
         return f"{node} {became} the {names.primary} ({names.timeline} {now.timeline})."

@@ -6,7 +6,7 @@ import base64
 import hashlib
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cache
@@ -24,7 +24,7 @@ from outlast.checkers.durability.split_brain import two_writers
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
-from outlast.history.wording import percent_beside, plural, seconds_beside
+from outlast.history.wording import joined, percent_beside, plural, seconds_beside
 from outlast.report.findings import CheckResult
 from outlast.report.html.axes import bytes_words
 from outlast.report.html.chart import Chart, part_chart, run_chart
@@ -53,6 +53,11 @@ VERDICT_WORDS: Final = {
     "fail": "At least one check failed.",
     "unknown": "At least one check could not reach a verdict.",
     "invalid": "The run did not go as planned, so it proves nothing.",
+}
+_SUBJECTS: Final = {
+    "lost_writes": "the data loss",
+    "outage": "the downtime",
+    "split_brain": "the split brain",
 }
 
 
@@ -86,11 +91,12 @@ class CheckSection:
 
 @dataclass(frozen=True, slots=True)
 class LossDetail:
-    """A group of lost writes with the rows that are shown of it."""
+    """A group of lost writes with the rows that are shown of it. in_split_brain: how many a replaced node took."""
 
     group: LossGroup
     rows: tuple[dict[str, JSON], ...]
     branch: BranchPicture | None
+    in_split_brain: int = 0
 
 
 def run_page(history: History, document: RunDocument, folder: Path) -> str:
@@ -117,6 +123,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
     if data.losses:
         first_s, last_s = min(loss.first_s for loss in data.losses), max(loss.last_s for loss in data.losses)
         charts["losses"] = part_chart(data, "losses", first_s, last_s, curves=False)
+    late = {op for writer in writers for op in writer.ops}
     return render(
         "report.html.j2",
         run=run,
@@ -126,9 +133,15 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         figures=figures(run),
         story=moments,
         charts=charts,
+        has_probes=times.hidden is not None and bool(times.hidden.any()),
         splits=splits,
         losses=[
-            LossDetail(group, tuple(loss_rows(history, group, LOSS_ROWS)), branch_picture(history, group))
+            LossDetail(
+                group,
+                tuple(loss_rows(history, group, LOSS_ROWS)),
+                branch_picture(history, group),
+                len(late.intersection(group.ops)),
+            )
             for group in data.losses
         ],
         checks=[check_section(history, check) for check in run.checks],
@@ -155,7 +168,7 @@ def check_section(history: History, check: CheckResult) -> CheckSection:
     """Return a finding as the page shows it."""
     return CheckSection(
         name=check.name,
-        title=definition_of(check.name).title or check.name.replace("_", " "),
+        title=_title(check.name),
         verdict=check.verdict,
         summary=check.summary,
         proofs=tuple(_proof(history, piece) for piece in check.evidence[:EVIDENCE_SHOWN]),
@@ -222,9 +235,19 @@ def _environment() -> Environment:
     made.filters["percent"] = lambda share: percent_beside(share, 0.0)
     made.filters["unbroken"] = lambda text: re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", text)
     made.filters["plural"] = plural
+    made.filters["subjects"] = _subjects
     made.filters["sentence"] = _sentence
     made.filters["count"] = lambda value: f"{value:,}"
     return made
+
+
+def _subjects(checks: Sequence[str]) -> str:
+    """Return what some checks are about: ``the data loss and the downtime``."""
+    return joined([_SUBJECTS.get(name) or f"the check “{_title(name)}”" for name in checks])
+
+
+def _title(check: str) -> str:
+    return definition_of(check).title or check.replace("_", " ")
 
 
 def _sentence(clause: str) -> str:

@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from outlast.checkers.durability.writes import acks_of, final_values, found_in
+from outlast.history.access import without_probes
 from outlast.history.history import History
 from outlast.history.op import F64, NEVER, Mask, Outcome
 from outlast.units import NS_PER_S
@@ -25,7 +26,7 @@ class OpTimes:
     """A history's ops as the page needs them, (n) each: seconds since the load began, and fate.
 
     end_s: completion, or invocation for one that never completed. latency_s: NaN for those. lost: acknowledged
-    and missing from the final read.
+    and missing from the final read. hidden: left out of the curves; None if nothing is.
     """
 
     start_s: F64
@@ -33,6 +34,7 @@ class OpTimes:
     latency_s: F64
     outcome: npt.NDArray[np.uint8]
     lost: Mask
+    hidden: Mask | None = None
 
 
 def op_times(history: History) -> OpTimes:
@@ -43,7 +45,18 @@ def op_times(history: History) -> OpTimes:
     start_s = (ops.invoke_ns - origin) / NS_PER_S
     end_s = np.where(done, (np.where(done, ops.complete_ns, 0) - origin) / NS_PER_S, start_s)
     latency_s = np.where(done, end_s - start_s, np.nan)
-    return OpTimes(start_s, end_s, latency_s, ops.outcome, lost_writes(history))
+    lost = lost_writes(history)
+    return OpTimes(start_s, end_s, latency_s, ops.outcome, lost, _probes(history) & ~lost)
+
+
+def _probes(history: History) -> Mask:
+    """Return the ops that Outlast sent to fixed nodes. Standbys refuse them all the time, and they end no outage."""
+    ops = history.ops
+    probes = np.zeros(len(ops), dtype=np.bool_)
+    for code in range(len(ops.f_names)) if ops.probes else ():
+        mine = ops.f == code
+        probes |= mine & ~without_probes(ops, mine)
+    return probes
 
 
 def lost_writes(history: History) -> Mask:
@@ -81,6 +94,8 @@ def series(times: OpTimes, start_s: float, end_s: float, width_s: float) -> Seri
     """Return the ops that ended in [start_s, end_s) by bucket. O(n log n), one sort."""
     count = max(1, int(np.ceil((end_s - start_s) / width_s)))
     inside = (times.end_s >= start_s) & (times.end_s < start_s + count * width_s)
+    if times.hidden is not None:
+        inside &= ~times.hidden
     bucket = ((times.end_s[inside] - start_s) / width_s).astype(np.int64).clip(0, count - 1)
     outcome, lost = times.outcome[inside], times.lost[inside]
 

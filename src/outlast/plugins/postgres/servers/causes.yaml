@@ -182,7 +182,9 @@ rules:
     quote:
       - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
       - {log: postgresql, node: subject, match: 'parameter "synchronous_standby_names" changed'}
-    remedy: Let any standby confirm a commit (sync=quorum), or lower wal_sender_timeout.
+    remedy: >-
+      Let any standby confirm a commit: use ANY in synchronous_standby_names (sync=quorum in Outlast). Or lower
+      wal_sender_timeout.
     fallback: true
 
   - id: new-primary-waits-for-standby
@@ -321,7 +323,9 @@ rules:
     quote: &takeover
       - {log: fault, node: subject, match: '.'}
       - {log: postgresql, node: other, match: 'selected new timeline ID'}
-    remedy: Turn on synchronous replication (in a lab, sync=on, or sync=strict to never fall back to asynchronous commits).
+    remedy: >-
+      Turn on synchronous replication: list the standbys in synchronous_standby_names (sync=on in Outlast). To never
+      fall back to asynchronous commits, keep them listed while they are down (sync=strict).
     permanent: true
 
   - id: asynchronous-commit
@@ -349,5 +353,8 @@ rules:
     when:
       - {log: finding, match: 'cause: rewound'}
     quote: *takeover
+    remedy: >-
+      Make commits wait for more standbys: raise the number in synchronous_standby_names (sync_standbys in Outlast). If
+      they already wait for all, fence the old primary before promoting a standby.
     permanent: true
     fallback: true
