@@ -90,7 +90,7 @@ def test_a_newer_version_is_named_and_hides_no_other_run(
 ) -> None:
     (path,) = tmp_path.glob(f"*/runs/{name}/{kind}.json")
     path.write_text(json.dumps({"format": f"outlast-{kind}", "version": 99}))
-    refusal = f"has version 99 of the {kind} format"
+    refusal = f"uses version 99 of the {kind} format"
     code, answer = ask(capsys, "report", name)
     assert code == 64
     assert refusal in answer["error"]["message"]

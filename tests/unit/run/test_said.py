@@ -124,6 +124,6 @@ def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_page(tm
     assert finding.verdict is Verdict.FAIL
     assert finding.evidence[-1].message == f"4.000 s: patroni on n2: {REFUSAL} (30 times)"
     assert not any("early" in one.message for one in finding.evidence)
-    save_run(tmp_path, history, RunDocument("d", "patroni", "fast", 1, "", ""))
+    save_run(tmp_path, history, RunDocument("d", "patroni", "fast", 1, "", "", verdict="fail"))
     assert load_run(tmp_path)[0].said == said
     assert REFUSAL in run_page(*load_run(tmp_path), tmp_path)
