@@ -96,7 +96,7 @@ class FaultContract(LabContract):
         finally:
             healed, failed = await journal.heal_all(cluster)
         assert during.bit, f"{fault.name} did not take effect: {during.words}"
-        assert not failed, f"the fault cannot be healed from the journal: {failed}"
+        assert not failed, f"cannot undo the fault that the journal records: {failed}"
         (injection,) = healed
         assert not journal.entries(cluster.lab), "the journal still has an entry after the fault was healed"
         for times in ("once", "twice"):

@@ -239,7 +239,7 @@ def test_a_replaced_manager_leaves_its_synchronous_default_but_not_its_tags(run)
     read = plus(cluster("pg_auto_failover"), lambda draft, _: draft.nodes[1].tags.update(own=True))
     found = run(read, system="repmgr")
     assert (found.spec.sync, found.spec.nodes[1].tags) == ("on", {})
-    assert "repmgr does not support these tags of db2: own" in warnings(found)
+    assert "repmgr does not support these tags on db2: own" in warnings(found)
 
 
 @pytest.mark.parametrize(

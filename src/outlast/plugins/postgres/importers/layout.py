@@ -125,7 +125,7 @@ def _drop_foreign_tags(draft: DraftState) -> None:
     for node in draft.nodes if draft.replaced_system else ():
         if in_use := [name for name, value in node.tags.items() if value is not False]:
             draft.warn(
-                node.at, f"{draft.system} does not support these tags of {node.name}: {', '.join(in_use)}"
+                node.at, f"{draft.system} does not support these tags on {node.name}: {', '.join(in_use)}"
             )
         node.tags.clear()
 
