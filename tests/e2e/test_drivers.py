@@ -31,7 +31,7 @@ def test_programs_in_four_languages_store_their_orders(tmp_path: Path) -> None:
     drill.write_text(f"workload: {{drivers: {{clients: 1, only: {only}}}}}\nduration: 1s\n")
     done = outlast("drill", str(drill), "--system", "streaming", "--json", timeout_s=280)
     checks = {check["name"]: check for check in done.json["checks"]}
-    assert checks["exactly_once"]["summary"].startswith("4 of 4 set-ups stored"), done.out
+    assert checks["exactly_once"]["summary"].startswith("4 of 4 driver configurations stored"), done.out
 
 
 @pytest.mark.slow
