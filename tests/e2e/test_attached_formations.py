@@ -74,7 +74,7 @@ async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_ove
         unclear = await run_outlast(host, "attach", MONITOR)
         assert unclear.code != 0 and "several clusters: default/0, sales/0" in unclear.err
         alone = await run_outlast(host, "attach", SALES, "--name=alone")
-        assert "pg_auto_failover appears to manage these servers: add its monitor" in alone.err
+        assert "pg_auto_failover appears to manage these servers: specify the monitor" in alone.err
         await check_clone(host)
 
         found = await run_outlast(host, "attach", MONITOR, SALES, "--name=sales", "--json")

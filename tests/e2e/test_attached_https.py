@@ -103,7 +103,7 @@ async def check_refusals(host: Host, written: dict[str, object]) -> None:
         {"name": name, "host": address, "api": f"https://{address}:8008"} for name, address in HOSTS.items()
     )
     cases: list[tuple[dict[str, object], list[str], str]] = [
-        ({"nodes": [first | {"api": f"https://{DB1}:8009"}, second]}, ["switchover"], "scope is 'staging'"),
+        ({"nodes": [first | {"api": f"https://{DB1}:8009"}, second]}, ["switchover"], "got 'staging'"),
         ({"nodes": [first | {"port": 5433}, second]}, ["switchover"], "start times differ"),
         ({"clients": CLONE}, ["load", "append", "--duration=1s"], "not an attached node"),
     ]

@@ -54,8 +54,8 @@ def test_a_version_need_not_be_a_release(version: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("words", "reason"),
     [
-        ("--bin=patroni=/nowhere", "no executable patroni at /nowhere"),
-        ("--bin=postgres=/bin/true", "no executable postgres"),
+        ("--bin=patroni=/nowhere", "no executable named patroni found at /nowhere"),
+        ("--bin=postgres=/bin/true", "no executable named postgres"),
         ("--bin=mysql=/usr", "must be one of postgres"),
         ("--bin=etcd=/usr --runtime=docker", "cannot be used with the docker runtime"),
     ],

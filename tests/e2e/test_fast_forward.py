@@ -20,7 +20,7 @@ def test_only_a_powered_off_primary_is_replaced_before_its_lease_expires() -> No
             asyncio.run(cluster.running.skip_detection(first))
         with cluster.inject("host_frozen", on="primary"):
             assert asyncio.run(cluster.running.leader_record()) == first
-        with pytest.raises(ConfigError, match="outage_s cannot be judged"):
+        with pytest.raises(ConfigError, match="outage_s cannot be checked"):
             cluster.history(limits={"outage_s": 5})
         with cluster.history(rate="20/s") as load, cluster.inject("host_power_off", on="primary"):
             assert cluster.wait_until("failed-over", timeout_s=120) != first

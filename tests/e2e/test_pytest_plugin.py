@@ -41,7 +41,7 @@ def test_writes_survive_a_crash(ha_cluster):
         assert (len(theirs.nodes), len(theirs.standbys)) == (2, 1)
         theirs.assert_no_lost_writes(acknowledged, query="SELECT id FROM orders")
         theirs.assert_lag()
-        with pytest.raises(outlast.OutlastError, match="will not break"):
+        with pytest.raises(outlast.OutlastError, match="are not allowed on a cluster"):
             theirs.inject("process_kill", on="primary")
 
 @pytest.mark.ha_cluster("patroni", nodes=2, sync="on", profile="fast")

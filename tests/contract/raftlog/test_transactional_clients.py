@@ -137,7 +137,7 @@ def test_an_earlier_version_that_would_ignore_transactions_is_refused(alone: Loc
     with connect(alone.leader().peer) as earlier, connect(alone.leader().kafka) as connection:
         started(connection, "kept", MINUTE)
         earlier.sendall(frame(FrameKind.HELLO, json.dumps(hello).encode()))
-        assert b"node 9 has version 1 of the log's commands" in earlier.recv(1 << 10)
+        assert b"node 9 supports command version 1, but" in earlier.recv(1 << 10)
 
 
 @pytest.mark.slow

@@ -111,7 +111,7 @@ def test_the_commands_warnings_follow_the_log_format(tmp_path: Path) -> None:
     done = run(
         "holdfast", "--log-format", "json", "ls", "labs", OUTLAST_STATE="", HOLDFAST_STATE=str(tmp_path)
     )
-    assert [json.loads(line)["level"] for line in done.stderr.splitlines()] == ["warning", "warning"]
+    assert [json.loads(line)["level"] for line in done.stderr.splitlines()] == ["info", "warning", "warning"]
     assert (tmp_path / "labs").is_dir()
 
 
