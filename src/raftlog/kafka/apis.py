@@ -10,7 +10,15 @@ from collections.abc import Awaitable, Callable
 from types import ModuleType
 from typing import Any, Final, NamedTuple
 
-from raftlog.kafka import group_requests, requests, topic_settings, transaction_requests
+from raftlog.kafka import (
+    coordinator_requests,
+    group_requests,
+    metadata_requests,
+    offset_requests,
+    topic_requests,
+    topic_settings,
+    transaction_requests,
+)
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make, schema
@@ -58,11 +66,11 @@ async def api_versions(_broker: KafkaBroker, _request: Any, types: ModuleType) -
 APIS: Final[dict[int, Api]] = {
     0: Api("produce", (0, 8), None),
     1: Api("fetch", (4, 11), None),
-    2: Api("list_offsets", (1, 5), requests.list_offsets),
-    3: Api("metadata", (1, 9), requests.metadata),
+    2: Api("list_offsets", (1, 5), offset_requests.list_offsets),
+    3: Api("metadata", (1, 9), metadata_requests.metadata),
     8: Api("offset_commit", (2, 7), group_requests.offset_commit),
     9: Api("offset_fetch", (1, 7), group_requests.offset_fetch),
-    10: Api("find_coordinator", (0, 2), group_requests.find_coordinator),
+    10: Api("find_coordinator", (0, 2), coordinator_requests.find_coordinator),
     11: Api("join_group", (0, 5), group_requests.join_group),
     12: Api("heartbeat", (0, 3), group_requests.heartbeat),
     13: Api("leave_group", (0, 3), group_requests.leave_group),
@@ -71,11 +79,11 @@ APIS: Final[dict[int, Api]] = {
     16: Api("list_groups", (0, 4), group_requests.list_groups),
     17: Api("sasl_handshake", (0, 1), None),
     18: Api("api_versions", (0, 3), api_versions),
-    19: Api("create_topics", (2, 4), requests.create_topics),
-    20: Api("delete_topics", (1, 3), requests.delete_topics),
-    21: Api("delete_records", (0, 1), requests.delete_records),
+    19: Api("create_topics", (2, 4), topic_requests.create_topics),
+    20: Api("delete_topics", (1, 3), topic_requests.delete_topics),
+    21: Api("delete_records", (0, 1), topic_requests.delete_records),
     22: Api("init_producer_id", (0, 4), transaction_requests.init_producer_id),
-    23: Api("offset_for_leader_epoch", (2, 3), requests.offset_for_leader_epoch),
+    23: Api("offset_for_leader_epoch", (2, 3), offset_requests.offset_for_leader_epoch),
     24: Api("add_partitions_to_txn", (0, 3), transaction_requests.add_partitions_to_txn),
     25: Api("add_offsets_to_txn", (0, 3), transaction_requests.add_offsets_to_txn),
     26: Api("end_txn", (0, 3), transaction_requests.end_txn),
@@ -83,7 +91,7 @@ APIS: Final[dict[int, Api]] = {
     32: Api("describe_configs", (1, 3), topic_settings.describe_configs),
     33: Api("alter_configs", (0, 1), topic_settings.alter_configs),
     36: Api("sasl_authenticate", (0, 1), None),
-    37: Api("create_partitions", (0, 1), requests.create_partitions),
+    37: Api("create_partitions", (0, 1), topic_requests.create_partitions),
     42: Api("delete_groups", (0, 1), group_requests.delete_groups),
     44: Api("incremental_alter_configs", (0, 0), topic_settings.incremental_alter_configs),
     47: Api("offset_delete", (0, 0), group_requests.offset_delete),
