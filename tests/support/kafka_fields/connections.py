@@ -1,0 +1,5 @@
+"""Cases for the requests about connections."""
+
+from kafka_fields.case import FieldCase
+
+CASES: list[FieldCase] = []
