@@ -1,13 +1,17 @@
-"""A cluster of three real processes on loopback."""
+"""A cluster of three real processes on loopback, and the kafkajs client."""
 
 from __future__ import annotations
 
+import shutil
+import subprocess
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from message_log import QUICK_SNAPSHOTS
 
+from outlast.pace import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 
@@ -17,3 +21,19 @@ def cluster(tmp_path: Path) -> Iterator[LocalCluster]:
         local.wait_equal()
         local.leader()
         yield local
+
+
+@pytest.fixture(scope="session")
+def kafkajs(request: pytest.FixtureRequest) -> str:
+    """The folder with kafkajs, "" where npm cannot bring it."""
+    folder = Path(str(request.config.cache.mkdir("kafkajs")))
+    npm = shutil.which("npm")
+    if npm and not (folder / "kafkajs").is_dir():
+        try:
+            subprocess.run([npm, "pack", "kafkajs@2", "--silent"], cwd=folder, check=True, timeout=scaled(60))
+        except (subprocess.SubprocessError, OSError):
+            return ""
+        with tarfile.open(next(folder.glob("kafkajs-*.tgz"))) as packed:
+            packed.extractall(folder, filter="data")
+        (folder / "package").rename(folder / "kafkajs")
+    return str(folder) if npm else ""

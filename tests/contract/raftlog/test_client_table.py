@@ -14,7 +14,6 @@ import os
 import shutil
 import subprocess
 import sys
-import tarfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -165,22 +164,6 @@ def attempt(client: Client, part: Callable[[Client, Any], None], pairs: Any) -> 
         part(client, pairs)
     except (WaitTimeout, subprocess.SubprocessError, OSError) as error:
         client.trouble += f"{error}; "
-
-
-@pytest.fixture(scope="module")
-def kafkajs(request: pytest.FixtureRequest) -> str:
-    """The folder with kafkajs, "" where npm cannot bring it."""
-    folder = Path(str(request.config.cache.mkdir("kafkajs")))
-    npm = shutil.which("npm")
-    if npm and not (folder / "kafkajs").is_dir():
-        try:
-            subprocess.run([npm, "pack", "kafkajs@2", "--silent"], cwd=folder, check=True, timeout=scaled(60))
-        except (subprocess.SubprocessError, OSError):
-            return ""
-        with tarfile.open(next(folder.glob("kafkajs-*.tgz"))) as packed:
-            packed.extractall(folder, filter="data")
-        (folder / "package").rename(folder / "kafkajs")
-    return str(folder) if npm else ""
 
 
 @pytest.fixture(scope="module")
