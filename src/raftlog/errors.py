@@ -59,10 +59,10 @@ class ProtocolError(RaftlogError):
     """The other side of a connection sent what it must not; the connection is closed."""
 
 
-def newer_format(what: str, found: int, newest: int) -> VersionError:
+def newer_format(what: str, found: object, newest: int) -> VersionError:
     """Return the refusal of a file that a newer raftlog wrote."""
     return VersionError(
-        f"{what} has format version {found}, but this raftlog supports only versions up to {newest}",
+        f"{what} has format version {found!r}, but this raftlog supports only versions up to {newest}",
         hint="upgrade raftlog on this node and restart it; its data is intact",
     )
 

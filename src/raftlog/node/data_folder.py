@@ -78,20 +78,17 @@ class DataFolder:
         config, path = self._config, self._config.data_dir / "store.json"
         try:
             raw = json.loads(path.read_text())
-            if isinstance(raw["format"], int) and raw["format"] > FORMATS[-1]:
-                raise newer_format(str(path), raw["format"], FORMATS[-1])
-            owner = (raw["cluster"], raw["node"], raw["format"])
+            version = int(raw.get("version", Version.FIRST))
+            _check_readable(path, raw["format"], version)
+            owner = (raw["cluster"], raw["node"])
             shards = raw.get("shards", 1)
             store, new = UUID(raw["store"]), bool(raw.get("new", False))
-            version = int(raw.get("version", Version.FIRST))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise StorageError(f"{path} is not valid: {error}") from error
-        if version > NEWEST:
-            raise too_old(str(config.data_dir), version)
-        if owner[:2] != (config.cluster, config.node_id) or owner[2] not in (*FORMATS, _GUARDED):
+        if owner != (config.cluster, config.node_id):
             raise ConfigError(
-                f"{config.data_dir} belongs to node {owner[1]} of cluster {owner[0]!r} "
-                f"(format {owner[2]}), not to node {config.node_id} of {config.cluster!r}",
+                f"{config.data_dir} belongs to node {owner[1]} of cluster {owner[0]!r}, "
+                f"not to node {config.node_id} of {config.cluster!r}",
                 hint="give each node its own data directory",
             )
         if shards != config.shards:
@@ -122,6 +119,20 @@ class DataFolder:
     def close(self) -> None:
         """Let another process use the folder."""
         os.close(self._lock)
+
+
+def _check_readable(path: Path, form: object, version: int) -> None:
+    """Refuse the store.json of a newer raftlog, whose other fields may mean something else.
+
+    Raises VersionError, or ValueError for a format that no raftlog writes.
+    """
+    if version > NEWEST:
+        raise too_old(str(path.parent), version)
+    if form in (*FORMATS, _GUARDED):
+        return
+    if isinstance(form, str) or (isinstance(form, int | float) and form > FORMATS[-1]):
+        raise newer_format(str(path), form, FORMATS[-1])
+    raise ValueError(f"unknown format {form!r}")
 
 
 def _lock(path: Path) -> int:

@@ -12,9 +12,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
+import os
+from base64 import b64encode
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from hashlib import md5
 from pathlib import Path
+from typing import Any
 from zlib import crc32
 
 from raftlog.config import ObjectStoreSettings
@@ -32,22 +36,9 @@ class Bucket:
     """
 
     def __init__(self, settings: ObjectStoreSettings, codec: str) -> None:
-        import boto3  # here: it takes half a second that a node without a bucket need not spend
-        from botocore.config import Config as ClientConfig
-
         self._bucket, self._codec = settings.s3_bucket, codec
         self._prefix = settings.s3_prefix.strip("/") + "/" if settings.s3_prefix.strip("/") else ""
-        options = ClientConfig(
-            connect_timeout=settings.timeout_s,
-            read_timeout=settings.timeout_s,
-            retries={"max_attempts": 2, "mode": "standard"},
-        )
-        self._client = boto3.client(
-            "s3",
-            region_name=settings.s3_region,
-            endpoint_url=settings.s3_endpoint_url or None,
-            config=options,
-        )
+        self._client = _client(settings)
 
     def upload(self, snapshot: Snapshot, topics: Path, keep: int) -> int:
         """Copy a snapshot and whatever of its pieces is not there yet; return the bytes sent.
@@ -93,9 +84,7 @@ class Bucket:
         with _client_errors():
             for topic, number, piece in pieces_of(snapshot):
                 name = _piece_name(topic, number, piece)
-                data = unpack(self._get(name), self._codec) if piece.length else b""
-                if len(data) != piece.length or crc32(data) != piece.crc:
-                    raise CorruptError(f"{name} in the bucket does not match the snapshot")
+                data = _unpacked(self._get(name), piece, name) if piece.length else b""
                 folder = topics / topic / str(number)
                 folder.mkdir(parents=True, exist_ok=True)
                 (folder / piece.name).write_bytes(data)
@@ -112,10 +101,47 @@ class Bucket:
         return data
 
     def _put(self, name: str, data: bytes) -> None:
-        self._client.put_object(Bucket=self._bucket, Key=self._prefix + name, Body=data)
+        digest = b64encode(md5(data, usedforsecurity=False).digest()).decode()
+        self._client.put_object(Bucket=self._bucket, Key=self._prefix + name, Body=data, ContentMD5=digest)
 
     def _delete(self, name: str) -> None:
         self._client.delete_object(Bucket=self._bucket, Key=self._prefix + name)
+
+
+def _client(settings: ObjectStoreSettings) -> Any:
+    """Return an S3 client. Unless the user's AWS settings say otherwise, it sends none of boto3's newer checksums.
+
+    Several S3-compatible stores reject those (boto/boto3#4392). Content-MD5 protects uploads instead.
+    """
+    import boto3  # here: it takes half a second that a node without a bucket need not spend
+    from botocore.config import Config as ClientConfig
+    from botocore.session import get_session
+
+    session = get_session()
+    checksums = {
+        name: "when_required"
+        for name in ("request_checksum_calculation", "response_checksum_validation")
+        if f"AWS_{name.upper()}" not in os.environ and name not in session.get_scoped_config()
+    }
+    options = ClientConfig(
+        connect_timeout=settings.timeout_s,
+        read_timeout=settings.timeout_s,
+        retries={"max_attempts": 2, "mode": "standard"},
+        **checksums,
+    )
+    return boto3.Session(botocore_session=session).client(
+        "s3", region_name=settings.s3_region, endpoint_url=settings.s3_endpoint_url or None, config=options
+    )
+
+
+def _unpacked(stored: bytes, piece: Piece, name: str) -> bytes:
+    """Return a piece's verified bytes. It keeps the codec that was configured when it was first uploaded."""
+    for codec in ("zstd", "gzip", "none"):
+        with suppress(CorruptError):
+            data = unpack(stored, codec)
+            if len(data) == piece.length and crc32(data) == piece.crc:
+                return data
+    raise CorruptError(f"{name} in the bucket does not match the snapshot")
 
 
 @contextmanager

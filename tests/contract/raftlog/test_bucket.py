@@ -1,4 +1,4 @@
-"""Snapshots in a bucket, against an S3 server on loopback: also down, slow, and returning rubbish."""
+"""Snapshots in a bucket, against MinIO on loopback, and against stores that are down, slow or broken."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from pathlib import Path
 
 import boto3
 import pytest
+from botocore.exceptions import ClientError
 from confluent_kafka import Producer
+from minio_server import running_minio
 
 from outlast.pace import scaled
 from raftlog.config import ObjectStoreSettings
@@ -19,30 +21,15 @@ from raftlog.errors import RaftlogError
 from raftlog.snapshot.bucket import Bucket
 from raftlog.testing.local_cluster import LocalCluster, free_ports, wait_for
 
-CREDENTIALS = {
-    "AWS_ACCESS_KEY_ID": "test",
-    "AWS_SECRET_ACCESS_KEY": "test",
-    "AWS_EC2_METADATA_DISABLED": "true",
-}
+pytestmark = pytest.mark.xdist_group("minio")
 
 
 @pytest.fixture(scope="module", autouse=True)
-def credentials() -> Iterator[None]:
-    with pytest.MonkeyPatch.context() as patch:
-        for name, value in CREDENTIALS.items():
+def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with running_minio(tmp_path_factory.mktemp("minio")) as minio, pytest.MonkeyPatch.context() as patch:
+        for name, value in minio.environment.items():
             patch.setenv(name, value)
-        yield
-
-
-@pytest.fixture(scope="module")
-def endpoint() -> Iterator[str]:
-    from moto.server import ThreadedMotoServer
-
-    (port,) = free_ports(1)
-    server = ThreadedMotoServer(ip_address="127.0.0.1", port=port, verbose=False)
-    server.start()
-    yield f"http://127.0.0.1:{port}"
-    server.stop()
+        yield minio.endpoint
 
 
 def settings(endpoint: str, bucket: str, codec: str = "zstd") -> str:
@@ -92,9 +79,11 @@ def test_cold_node_is_restored_from_the_bucket(tmp_path: Path, endpoint: str, co
         names = wait_for("old snapshots and their pieces to go", lambda: pruned(client, bucket))
         assert all(name.startswith("cluster/a/") for name in names)
         node.stop()
+        config = node.folder / "node.toml"  # the bucket may hold pieces from before a change of the codec
+        config.write_text(config.read_text().replace(f'"{codec}"', '"none"' if codec == "zstd" else '"zstd"'))
         (node.folder / "data").rename(node.folder / "lost")
         restored = subprocess.run(
-            [sys.executable, "-m", "raftlog", "restore", "--config", str(node.folder / "node.toml")],
+            [sys.executable, "-m", "raftlog", "restore", "--config", str(config)],
             capture_output=True,
             text=True,
             timeout=scaled(60),
@@ -174,8 +163,25 @@ def test_broken_store_costs_a_warning_and_no_message(tmp_path: Path, broken_endp
 def test_rubbish_in_the_bucket_is_never_restored(endpoint: str, tmp_path: Path) -> None:
     client = boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1")
     client.create_bucket(Bucket="rubbish")
-    client.put_object(Bucket="rubbish", Key="snapshots/0000000000000009-00000001.snap", Body=b"rubbish" * 100)
     bucket = Bucket(ObjectStoreSettings(backend="s3", s3_bucket="rubbish", s3_endpoint_url=endpoint), "zstd")
+    bucket._put("snapshots/0000000000000009-00000001.snap", b"rubbish" * 100)
     with pytest.raises(RaftlogError, match="checksum"):
         bucket.newest()
     assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.parametrize("source", ["environment", "config file"])
+def test_a_stated_checksum_setting_is_honoured(
+    endpoint: str, source: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    name = source.replace(" ", "-")
+    boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1").create_bucket(Bucket=name)
+    store = ObjectStoreSettings(backend="s3", s3_bucket=name, s3_endpoint_url=endpoint)
+    Bucket(store, "zstd")._put("piece", bytes(1 << 20))
+    if source == "environment":
+        monkeypatch.setenv("AWS_REQUEST_CHECKSUM_CALCULATION", "when_supported")
+    else:
+        (tmp_path / "config").write_text("[default]\nrequest_checksum_calculation = when_supported\n")
+        monkeypatch.setenv("AWS_CONFIG_FILE", str(tmp_path / "config"))
+    with pytest.raises(ClientError, match="XXX"):  # which also shows that this MinIO rejects boto3's default
+        Bucket(store, "zstd")._put("piece", bytes(1 << 20))

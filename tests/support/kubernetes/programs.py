@@ -2,32 +2,28 @@
 
 from __future__ import annotations
 
-import asyncio
-import fcntl
 import os
 import shutil
-import subprocess
 from pathlib import Path
 
-from outlast.plugins.postgres.builds.conda_settings import CHANNEL, conda_settings
+import conda_programs
 
 VERSION = "1.34"
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "outlast-tests"
-PREFIX = CACHE / f"kubernetes-{VERSION}"
+PREFIX = conda_programs.CACHE / f"kubernetes-{VERSION}"
 BIN = PREFIX / "bin"
 PACKAGES = [*(f"kubernetes-{part} {VERSION}.*" for part in ("server", "node", "client")), "etcd"]
-INSTALL_TIMEOUT_S = 900
 CNI_PLUGINS = Path("/usr/lib/cni")
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
-_COMPLETE = PREFIX / ".complete"
 _FOR_NODES = ("containerd", "ctr", "runc", "tini", "nft", "iptables", "ip", "unshare", "nsenter", "ps")
 
 
 def lack_for_api_server() -> str | None:
     """Return why no API server can start, or None."""
     return (
-        None if _COMPLETE.exists() else "the Kubernetes programs are missing: run `make kubernetes-programs`"
+        None
+        if conda_programs.is_installed(PREFIX)
+        else "the Kubernetes programs are missing: run `make kubernetes-programs`"
     )
 
 
@@ -50,42 +46,7 @@ def postgres_home() -> Path | None:
 
 
 def install() -> None:
-    """Install the programs unless they are there. An interrupted installation starts over."""
-    CACHE.mkdir(parents=True, exist_ok=True)
-    with (CACHE / "kubernetes.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if _COMPLETE.exists():
-            return
-        print(
-            f"installing Kubernetes {VERSION} and etcd from {CHANNEL} into {PREFIX}: 600 MB, once", flush=True
-        )
-        shutil.rmtree(PREFIX, ignore_errors=True)
-        if shutil.which("micromamba"):
-            create = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(PREFIX)]
-            channel = ["--override-channels", "--channel", CHANNEL]
-            subprocess.run([*create, *channel, *PACKAGES], check=True, timeout=INSTALL_TIMEOUT_S)
-        else:
-            asyncio.run(asyncio.wait_for(_install_with_rattler(), INSTALL_TIMEOUT_S))
-        _COMPLETE.touch()
-
-
-async def _install_with_rattler() -> None:
-    import rattler  # costly, and needed once
-
-    settings = conda_settings(os.environ)
-    os.environ.update(settings.environment)
-    downloads = PREFIX / ".downloads"
-    client = rattler.Client.from_config(rattler.Config.load_from_default_locations("pixi"))
-    records = await rattler.solve(
-        [rattler.Channel(settings.mirror or CHANNEL)],
-        PACKAGES,
-        gateway=rattler.Gateway(cache_dir=downloads / "index", client=client),
-        virtual_packages=rattler.VirtualPackage.detect(),
-    )
-    await rattler.install(
-        records, PREFIX, cache_dir=downloads / "packages", client=client, show_progress=False
-    )
-    shutil.rmtree(downloads)
+    conda_programs.install(PREFIX, PACKAGES, "600 MB")
 
 
 def environment(kubeconfig: Path) -> dict[str, str]:

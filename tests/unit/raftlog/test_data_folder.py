@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from raftlog.config import NodeConfig, parse
-from raftlog.errors import CorruptError
+from raftlog.errors import ConfigError, CorruptError, StorageError, VersionError
 from raftlog.node.data_folder import DataFolder
 
 
@@ -53,3 +53,25 @@ def test_folder_of_an_earlier_version_opens(tmp_path: Path) -> None:
     path = tmp_path / "store.json"
     path.write_text(json.dumps({k: v for k, v in json.loads(path.read_text()).items() if k != "new"}))
     DataFolder(config(tmp_path)).close()
+
+
+@pytest.mark.parametrize(
+    ("changes", "kind", "message"),
+    [
+        ({"format": 3}, VersionError, "has format version 3, but"),
+        ({"format": "3"}, VersionError, "has format version '3', but"),
+        ({"format": "of a later release"}, VersionError, "has format version 'of a later release', but"),
+        ({"version": 99, "store": {"layout": "new"}}, VersionError, "requires command version 99"),
+        ({"format": None}, StorageError, "is not valid: unknown format None"),
+        ({"node": 2}, ConfigError, "belongs to node 2 of cluster 'c', not to node 1 of 'c'"),
+    ],
+)
+def test_a_refused_store_file_is_left_unchanged_and_the_reason_is_named(
+    tmp_path, changes, kind, message
+) -> None:
+    used(tmp_path)
+    path = tmp_path / "store.json"
+    path.write_text(text := json.dumps(json.loads(path.read_text()) | changes))
+    with pytest.raises(kind, match=message):
+        DataFolder(config(tmp_path))
+    assert path.read_text() == text
