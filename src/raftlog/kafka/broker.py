@@ -14,6 +14,7 @@ from raftlog.kafka.backpressure import Backpressure
 from raftlog.kafka.errors import code
 from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
+from raftlog.kafka.leader_watch import LeaderWatch
 from raftlog.kafka.produce_run import ProduceRun
 from raftlog.kafka.transaction_service import TransactionService
 from raftlog.node.node import Node
@@ -51,7 +52,8 @@ class KafkaBroker:
         self.traffic = Traffic()
         self.backpressure = Backpressure(self.settings)
         self.groups = GroupService(node.controller.ready_loop, node.config.groups)
-        self.transactions = TransactionService(node)
+        self.leadership = LeaderWatch(node.controller.ready_loop, node.config)
+        self.transactions = TransactionService(node, self.leadership)
         self.fetches = FetchService(node, self.backpressure)
         self.time_searches = asyncio.Semaphore(2)
         """Each may hold a batch that unpacks to 64 MiB."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from types import ModuleType
-from typing import Any, Final
+from typing import Any
 
 from raftlog.config import split_address
 from raftlog.kafka.broker import KafkaBroker
@@ -11,30 +11,38 @@ from raftlog.kafka.caller import group_denied, transactional_id_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
 
-_GROUP: Final = 0
+_GROUP, _TRANSACTION = 0, 1
 
 
 async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say who coordinates a group or a transactional id: the leader, whichever it is."""
+    """Name the coordinator of a group or a transactional ID, which is always the leader.
+
+    It waits out an election rather than name a leader that has just died: kafkajs uses the answer only once.
+    """
+    error, message = _refusal(broker, getattr(request, "key_type", _GROUP), request.key)
+    if not error:
+        await broker.leadership.confirm()  # a follower that is too far behind for this still knows its leader
     address = broker.brokers().get(broker.leader)
-    error, message = "", None
-    is_group = getattr(request, "key_type", _GROUP) == _GROUP
-    if denied := (group_denied if is_group else transactional_id_denied)("describe", request.key):
-        error = denied
-    elif not is_group and broker.transactions.unavailable:
-        error, message = (
-            "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
-            broker.transactions.unavailable,
-        )  # no client retries it
-    elif not address:
+    if not error and not address:
         error, message = "COORDINATOR_NOT_AVAILABLE", "there is currently no leader"
     host, port = split_address(address) if address and not error else ("", -1)
     return make(
         types.FindCoordinatorResponse,
         throttle_time=NO_THROTTLE,
         error_code=code(error),
-        error_message=message,
+        error_message=message if error else None,
         node_id=-1 if error else broker.leader,
         host=host,
         port=port,
     )
+
+
+def _refusal(broker: KafkaBroker, key_type: int, key: str) -> tuple[str, str]:
+    """Return the error for a key, "" if there is none, and the message that goes with it."""
+    if key_type == _GROUP:
+        return group_denied("describe", key), "this user may not describe the group"
+    if key_type != _TRANSACTION:
+        return "INVALID_REQUEST", f"the key type must be 0 (group) or 1 (transaction), not {key_type}"
+    if reason := broker.transactions.unavailable:
+        return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", reason  # no client retries it
+    return transactional_id_denied("describe", key), "this user may not describe the transactional ID"

@@ -87,7 +87,7 @@ class ClientConnection(asyncio.Protocol):
         """What is left of a Produce of several batches. No later request is taken before."""
         self._arrives_until = 0.0
         self.host = ""
-        self._origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
+        self.origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
         self.unread = self.arriving = 0
         self._credentials = server.broker.node.credentials
         self.user = UNAUTHENTICATED if self._credentials else ANONYMOUS
@@ -300,7 +300,7 @@ class ClientConnection(asyncio.Protocol):
 
         async def run() -> None:
             CALLER.set(
-                Caller(header[_HEADER.size :].decode(errors="replace"), self.host, self.user, self._origin)
+                Caller(header[_HEADER.size :].decode(errors="replace"), self.host, self.user, self.origin)
             )
             try:
                 self.fill(slot, head + await answer())
@@ -424,6 +424,7 @@ class KafkaServer:
         credentials = self.broker.node.credentials
         context = (lambda: credentials.for_clients) if credentials else None
         self._server = await listen(self.broker.listen, lambda: ClientConnection(self), context)
+        self.broker.transactions.listeners.append(self.connections)
         self._sweep()
 
     def _sweep(self) -> None:

@@ -6,7 +6,6 @@ None waits for anything before it proposes its command, so those of one connecti
 from __future__ import annotations
 
 import secrets
-import time
 from types import ModuleType
 from typing import Any, Final
 
@@ -16,6 +15,7 @@ from raftlog.kafka.caller import CALLER, group_denied, topic_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.group_requests import NAME_MAX, offsets_to_commit
 from raftlog.kafka.schemas import NO_THROTTLE, make
+from raftlog.kafka.transaction_service import now_ms
 from raftlog.store import transactions
 from raftlog.store.commands import Outcome
 from raftlog.store.consumer_groups import NO_GENERATION
@@ -37,7 +37,7 @@ async def init_producer_id(broker: KafkaBroker, request: Any, types: ModuleType)
         if not outcome.error and not 0 < timeout_ms <= broker.transactions.settings.timeout_ms_max:
             outcome = Outcome("INVALID_TRANSACTION_TIMEOUT")
         if not outcome.error:
-            command = transactions.init(name, known, _now_ms(), timeout_ms, holder.producer)
+            command = transactions.init(name, known, now_ms(), timeout_ms, holder.producer)
             outcome = await broker.transactions.write(command)
         error = _in_version(outcome.error, request, fenced_from=4)
         holder = _NOBODY if error else transactions.holder_of(outcome)
@@ -64,7 +64,7 @@ async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: Module
     }
     error = "OPERATION_NOT_ATTEMPTED"
     if errors and not any(errors.values()):
-        command = transactions.add(name, who, _now_ms(), CALLER.get().origin, errors, ())
+        command = transactions.add(name, who, now_ms(), CALLER.get().origin, errors, ())
         error = _in_version((await broker.transactions.write(command)).error, request)
     results = tuple(
         make(
@@ -93,7 +93,7 @@ async def add_offsets_to_txn(broker: KafkaBroker, request: Any, types: ModuleTyp
     if not error and not 0 < len(group) <= NAME_MAX:
         error = "INVALID_GROUP_ID"
     if not error:
-        command = transactions.add(name, _producer(request), _now_ms(), CALLER.get().origin, (), [group])
+        command = transactions.add(name, _producer(request), now_ms(), CALLER.get().origin, (), [group])
         error = _in_version((await broker.transactions.write(command)).error, request)
     return make(types.AddOffsetsToTxnResponse, throttle_time=NO_THROTTLE, error_code=code(error))
 
@@ -134,8 +134,7 @@ async def end_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     name, origin = request.transactional_id, CALLER.get().origin
     error = _refusal(broker, name)
     if not error:
-        command = transactions.end(name, _producer(request), _now_ms(), origin, commit=request.committed)
-        outcome = await broker.transactions.write(command)
+        outcome = await broker.transactions.end(name, _producer(request), origin, commit=request.committed)
         if outcome == STALE_CONNECTION:
             raise ProtocolError(
                 f"EndTxn for {name!r} arrived on a connection that is older than the transaction"
@@ -157,7 +156,3 @@ def _in_version(error: str, request: Any, fenced_from: int = 2) -> str:
     """Return an error under the name that it has in a request's version (KIP-588)."""
     is_renamed = error == "INVALID_PRODUCER_EPOCH" and request.__version__ >= fenced_from
     return "PRODUCER_FENCED" if is_renamed else error
-
-
-def _now_ms() -> int:
-    return int(time.time() * 1000)

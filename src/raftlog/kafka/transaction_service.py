@@ -5,33 +5,60 @@ It remembers nothing, so a new leader has nothing to load: store/transactions.py
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
-from typing import Final
+from collections.abc import Iterable
+from typing import Final, Protocol
 
 from raftlog.kafka.errors import FOR_COORDINATORS
+from raftlog.kafka.leader_watch import LeaderWatch
 from raftlog.node.node import Node
+from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN
 from raftlog.security.users import User
 from raftlog.store import transactions
 from raftlog.store.commands import Outcome
+from raftlog.store.transactions import Origin, ProducerEpoch
 from raftlog.store.versions import Version
 
 log = logging.getLogger("raftlog")
 
 _EXPIRY_S: Final = 0.5
+_RESEND_S: Final = 0.02
+_NO_CONNECTION: Final = -1
+"""A token that no connection has."""
+
+
+class ProducerConnection(Protocol):
+    """A client's connection, on which an EndTxn may arrive."""
+
+    origin: Origin
+
+    def close(self) -> None:
+        """Hang up."""
+
+
+def now_ms() -> int:
+    """Return the time for a command."""
+    return int(time.time() * 1000)
 
 
 class TransactionService:
     """Coordinates all transactions while this node leads."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, leadership: LeaderWatch) -> None:
         self.settings = node.config.transactions
         self.unavailable = (
             "raftlog supports transactions only with shards = 1" if len(node.shards) > 1 else ""
         )
         """Why there are none in this cluster: one entry ends a transaction, so its partitions must share a log."""
-        self._node = node
+        self.listeners: list[Iterable[ProducerConnection]] = []
+        """The open connections of each listener."""
+        self._node, self._leadership = node, leadership
+        self._ready_loop, self._machine = node.controller.ready_loop, node.controller.machine
         self._next_expiry = 0.0
+        self._term = 0
+        self._ready_loop.on_applied.append(self._take_over)
 
     def refusal(self, user: User, name: bytes) -> str:
         """Return why a user cannot use a transactional id now, "" when they can."""
@@ -44,15 +71,62 @@ class TransactionService:
 
     async def write(self, command: bytes) -> Outcome:
         """Put a command into the log; return its outcome, with errors as clients expect them of a coordinator."""
-        error, value = await self._node.controller.ready_loop.commit(command)
-        return Outcome(FOR_COORDINATORS.get(error, error), value)
+        return _for_clients(await self._ready_loop.commit(command))
+
+    async def end(self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool) -> Outcome:
+        """Commit or abort a transaction, even if this node loses leadership meanwhile: kafkajs asks only once."""
+        is_responsible = self._leadership.led_recently
+        outcome = await self._ready_loop.commit(transactions.end(name, who, now_ms(), origin, commit=commit))
+        if is_responsible and outcome in (NOT_LEADER, UNKNOWN):
+            outcome = await self._end_at_next_leader(name, who, origin, commit=commit)
+        return _for_clients(outcome)
+
+    async def _end_at_next_leader(
+        self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool
+    ) -> Outcome:
+        """Forward the command until an up-to-date read shows its outcome."""
+        deadline = time.monotonic() + self._leadership.wait_s
+        while time.monotonic() < deadline and await self._leadership.confirm():
+            found = self._machine.transactions.to_end(name, who, origin, commit=commit)
+            if isinstance(found, Outcome):
+                return found
+            # With this origin the command cannot end a later transaction, however late or often it arrives.
+            pinned = Origin(_NO_CONNECTION, found.index)
+            self._ready_loop.forward(transactions.end(name, who, now_ms(), pinned, commit=commit))
+            await asyncio.sleep(_RESEND_S)
+        return UNKNOWN
+
+    def _take_over(self) -> None:
+        """On becoming the coordinator, close the connections that cannot end the transactions that are open.
+
+        Clients keep connections to followers. An EndTxn on one of them would be refused, and kafkajs does not resend
+        it; but it does replace a connection that was closed beforehand.
+        """
+        ready_loop = self._ready_loop
+        if ready_loop.applied_term == self._term:
+            return
+        self._term = ready_loop.applied_term
+        if not ready_loop.core.leads or ready_loop.core.term != self._term:
+            return
+        inherited = self._machine.transactions.open()
+        newest = max((one.index for one in inherited), default=0)
+        tokens = {one.token for one in inherited}
+        for connections in self.listeners:
+            for connection in list(connections):
+                if connection.origin.applied < newest and connection.origin.token not in tokens:
+                    connection.close()
 
     def tick(self) -> None:
         """Abort what has timed out; called several times a second."""
+        self._leadership.tick()
         shard = self._node.controller
         if shard.core.leads and time.monotonic() >= self._next_expiry:
             self._next_expiry = time.monotonic() + _EXPIRY_S
-            at_ms, retention_ms = int(time.time() * 1000), int(self.settings.id_retention_s * 1000)
+            at_ms, retention_ms = now_ms(), int(self.settings.id_retention_s * 1000)
             is_due = shard.machine.transactions.expired(at_ms, retention_ms)
             if is_due and self._node.version.allows(Version.TRANSACTIONS):
                 shard.ready_loop.propose(transactions.expire(at_ms, retention_ms), lambda _outcome: None)
+
+
+def _for_clients(outcome: Outcome) -> Outcome:
+    return Outcome(FOR_COORDINATORS.get(outcome.error, outcome.error), outcome.value)

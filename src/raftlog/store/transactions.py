@@ -70,6 +70,14 @@ class OpenTransaction:
         """How much of INCLUDED_MAX it takes."""
         return len(self.partitions) + sum(1 + len(offsets) for offsets in self.offsets.values())
 
+    def may_be_ended_from(self, origin: Origin) -> bool:
+        """Whether an EndTxn on a connection can only mean this transaction; the request does not say (KAFKA-17754).
+
+        One that was delayed, and then sent again, is on a connection that is older than this transaction and has added
+        nothing to it.
+        """
+        return origin.token == self.token or origin.applied >= self.index
+
 
 @dataclass(slots=True)
 class TransactionalId:
@@ -167,6 +175,21 @@ class Transactions:
             for name, held in self.ids.items()
             if at_ms >= (held.open.at_ms + held.timeout_ms if held.open else held.used_ms + retention_ms)
         )
+
+    def to_end(
+        self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool
+    ) -> OpenTransaction | Outcome:
+        """Return the transaction that end() would end now, or its outcome if it would end none."""
+        if refused := _refusal(self.ids.get(name), who):
+            return Outcome(refused)
+        return _to_end(self.ids[name], origin, commit=commit)
+
+    def offsets_refusal(self, name: str, who: ProducerEpoch, group: str) -> str:
+        """Return why a producer cannot commit a group's offsets now, "" when it can."""
+        if refused := _refusal(self.ids.get(name), who):
+            return refused
+        one = self.ids[name].open
+        return "" if one is not None and group in one.offsets else "INVALID_TXN_STATE"
 
     def apply(self, entry: Entry) -> Outcome:
         """Do what a command says. Raises ValueError, KeyError or TypeError for one that makes no sense."""
@@ -273,13 +296,9 @@ class Transactions:
     def _end_as_asked(
         self, held: TransactionalId, term: int, at_ms: int, raw: list[int], commit: bool
     ) -> Outcome:
-        if held.open is None:
-            return Outcome("" if commit == held.committed else "INVALID_TXN_STATE")
-        # EndTxn does not say which transaction it means (KAFKA-17754). One that was delayed, and then sent again, is on
-        # a connection that is older than this transaction and has added nothing to it.
-        origin = Origin(*raw)
-        if origin.token != held.open.token and origin.applied < held.open.index:
-            return STALE_CONNECTION
+        found = _to_end(held, Origin(*raw), commit=commit)
+        if isinstance(found, Outcome):
+            return found
         self._end(held, term, at_ms, commit=commit)
         return Outcome()
 
@@ -317,6 +336,12 @@ def _refusal(held: TransactionalId | None, who: ProducerEpoch) -> str:
     if held is None or who.producer != held.holder.producer:
         return "INVALID_PRODUCER_ID_MAPPING"
     return "" if who.epoch == held.holder.epoch < EPOCH_MAX else "INVALID_PRODUCER_EPOCH"
+
+
+def _to_end(held: TransactionalId, origin: Origin, *, commit: bool) -> OpenTransaction | Outcome:
+    if held.open is None:
+        return Outcome("" if commit == held.committed else "INVALID_TXN_STATE")
+    return held.open if held.open.may_be_ended_from(origin) else STALE_CONNECTION
 
 
 def _given(holder: ProducerEpoch) -> Outcome:
