@@ -15,7 +15,7 @@ from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 
 from outlast.pace import scaled
-from raftlog.testing.local_cluster import LocalCluster, wait_for
+from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 QUICK_SNAPSHOTS = "[snapshot]\nlog_threshold = 200\nmin_interval_secs = 0.1"
 
@@ -93,6 +93,14 @@ class Writer:
             self.acked.append(message.value())
         else:
             self.failed += 1
+
+
+def transfer(cluster: LocalCluster, successor: NodeProcess) -> None:
+    """Make a node the leader."""
+    wait_for(
+        f"node {successor.id} to lead",
+        lambda: cluster.leader().ask("POST", f"/transfer/{successor.id}") and cluster.leader() is successor,
+    )
 
 
 def settings(cluster: LocalCluster) -> dict[str, Any]:

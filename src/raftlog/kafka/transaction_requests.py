@@ -1,6 +1,6 @@
 """Requests about producers and their transactions, one function each.
 
-None waits for anything before it proposes its command, so those of one connection reach the log in their order.
+A valid request proposes its command without waiting, so those of one connection reach the log in their order.
 """
 
 from __future__ import annotations
@@ -17,9 +17,8 @@ from raftlog.kafka.group_requests import NAME_MAX, offsets_to_commit
 from raftlog.kafka.schemas import NO_THROTTLE, make
 from raftlog.kafka.transaction_service import now_ms
 from raftlog.store import transactions
-from raftlog.store.commands import Outcome
-from raftlog.store.consumer_groups import NO_GENERATION
-from raftlog.store.transactions import STALE_CONNECTION, ProducerEpoch
+from raftlog.store.consumer_groups import NO_GENERATION, Committed, Group
+from raftlog.store.transactions import STALE_CONNECTION, Place, ProducerEpoch
 
 _NOBODY: Final = ProducerEpoch(-1, -1)
 
@@ -29,18 +28,15 @@ async def init_producer_id(broker: KafkaBroker, request: Any, types: ModuleType)
 
     A new id is 62 random bits, which need no agreement.
     """
-    name, error, holder = request.transactional_id, "", ProducerEpoch(secrets.randbits(62), 0)
-    if name is not None:
-        timeout_ms = round(request.transaction_timeout.total_seconds() * 1000)
-        known = _producer(request) if getattr(request, "producer_id", -1) >= 0 else None
-        outcome = Outcome(_refusal(broker, name))
-        if not outcome.error and not 0 < timeout_ms <= broker.transactions.settings.timeout_ms_max:
-            outcome = Outcome("INVALID_TRANSACTION_TIMEOUT")
-        if not outcome.error:
-            command = transactions.init(name, known, now_ms(), timeout_ms, holder.producer)
-            outcome = await broker.transactions.write(command)
-        error = _in_version(outcome.error, request, fenced_from=4)
-        holder = _NOBODY if error else transactions.holder_of(outcome)
+    name, holder = request.transactional_id, ProducerEpoch(secrets.randbits(62), 0)
+    known = _producer(request) if hasattr(request, "producer_id") else _NOBODY
+    error = _init_refusal(broker, request, known)
+    if name is not None and not error:
+        known_or_none = None if known == _NOBODY else known
+        command = transactions.init(name, known_or_none, now_ms(), _timeout_ms(request), holder.producer)
+        outcome = await broker.transactions.write(command)
+        error, holder = _in_version(outcome.error, request, fenced_from=4), transactions.holder_of(outcome)
+    holder = _NOBODY if error else holder
     return make(
         types.InitProducerIdResponse,
         throttle_time=NO_THROTTLE,
@@ -50,36 +46,58 @@ async def init_producer_id(broker: KafkaBroker, request: Any, types: ModuleType)
     )
 
 
+def _init_refusal(broker: KafkaBroker, request: Any, known: ProducerEpoch) -> str:
+    name = request.transactional_id
+    if name is None:
+        if not CALLER.get().user.topics.allows_any("write"):
+            return "CLUSTER_AUTHORIZATION_FAILED"
+    elif refused := _refusal(broker, name):
+        return refused
+    if (known.producer == _NOBODY.producer) != (known.epoch == _NOBODY.epoch):
+        return "INVALID_REQUEST"
+    if name is not None and not 0 < _timeout_ms(request) <= broker.transactions.settings.timeout_ms_max:
+        return "INVALID_TRANSACTION_TIMEOUT"
+    return ""
+
+
+def _timeout_ms(request: Any) -> int:
+    return round(float(request.transaction_timeout.total_seconds()) * 1000)
+
+
 async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Include partitions in a transaction: all that are asked for, or none."""
-    name, topics = request.v3_and_below_transactional_id, request.v3_and_below_topics
+    """Include partitions in a transaction: all that are asked for, or none. Even an empty list begins one."""
+    name = request.v3_and_below_transactional_id
     who = ProducerEpoch(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch)
-    refused = _refusal(broker, name)
+    denied = broker.transactions.refusal(CALLER.get().user, name.encode())
+    asked: dict[str, dict[int, None]] = {}
+    for topic in request.v3_and_below_topics:
+        if topic.partitions:
+            asked.setdefault(topic.name, {}).update(dict.fromkeys(topic.partitions))
     errors = {
-        (topic.name, number): refused
-        or topic_denied("write", topic.name)
-        or ("" if broker.machine.partition(topic.name.encode(), number) else "UNKNOWN_TOPIC_OR_PARTITION")
-        for topic in topics
-        for number in topic.partitions
+        (topic, number): denied
+        or topic_denied("write", topic)
+        or ("" if broker.machine.partition(topic.encode(), number) else "UNKNOWN_TOPIC_OR_PARTITION")
+        for topic, numbers in asked.items()
+        for number in numbers
     }
-    error = "OPERATION_NOT_ATTEMPTED"
-    if errors and not any(errors.values()):
+    error = "OPERATION_NOT_ATTEMPTED" if any(errors.values()) else denied or _invalid_name(name)
+    if not error:
         command = transactions.add(name, who, now_ms(), CALLER.get().origin, errors, ())
         error = _in_version((await broker.transactions.write(command)).error, request)
     results = tuple(
         make(
             types.AddPartitionsToTxnTopicResult,
-            name=topic.name,
+            name=topic,
             results_by_partition=tuple(
                 make(
                     types.AddPartitionsToTxnPartitionResult,
                     partition_index=number,
-                    partition_error_code=code(errors[topic.name, number] or error),
+                    partition_error_code=code(errors[topic, number] or error),
                 )
-                for number in topic.partitions
+                for number in numbers
             ),
         )
-        for topic in topics
+        for topic, numbers in asked.items()
     )
     return make(
         types.AddPartitionsToTxnResponse, throttle_time=NO_THROTTLE, results_by_topic_v3_and_below=results
@@ -89,8 +107,9 @@ async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: Module
 async def add_offsets_to_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Include a group in a transaction."""
     name, group = request.transactional_id, request.group_id
-    error = _refusal(broker, name) or group_denied("read", group)
-    if not error and not 0 < len(group) <= NAME_MAX:
+    denied = broker.transactions.refusal(CALLER.get().user, name.encode()) or group_denied("read", group)
+    error = denied or _invalid_name(name)
+    if not error and len(group) > NAME_MAX:
         error = "INVALID_GROUP_ID"
     if not error:
         command = transactions.add(name, _producer(request), now_ms(), CALLER.get().origin, (), [group])
@@ -104,9 +123,7 @@ async def txn_offset_commit(broker: KafkaBroker, request: Any, types: ModuleType
     error = _refusal(broker, name)
     offsets, errors = ({}, {}) if error else offsets_to_commit(broker, request)
     if offsets:
-        member = getattr(request, "generation_id", NO_GENERATION), getattr(request, "member_id", "")
-        command = transactions.commit_offsets(name, _producer(request), request.group_id, *member, offsets)
-        error = (await broker.transactions.write(command)).error
+        error = await _commit_offsets(broker, request, offsets)
     topics = tuple(
         make(
             types.TxnOffsetCommitResponseTopic,
@@ -123,6 +140,37 @@ async def txn_offset_commit(broker: KafkaBroker, request: Any, types: ModuleType
         for topic in request.topics
     )
     return make(types.TxnOffsetCommitResponse, throttle_time=NO_THROTTLE, topics=topics)
+
+
+async def _commit_offsets(broker: KafkaBroker, request: Any, offsets: dict[Place, Committed]) -> str:
+    name, who, group = request.transactional_id, _producer(request), request.group_id
+    if not 0 < len(group) <= NAME_MAX:
+        return "INVALID_GROUP_ID"
+    generation, member = getattr(request, "generation_id", NO_GENERATION), getattr(request, "member_id", "")
+    consumer = generation, member, getattr(request, "group_instance_id", None)
+    if _consumer_refusal(broker.groups.stored(group), *consumer):
+        # Clients take these errors as final, so they must come from an up-to-date state.
+        refused = (
+            await broker.groups.fresh()
+            or broker.machine.transactions.offsets_refusal(name, who, group)
+            or _consumer_refusal(broker.groups.stored(group), *consumer)
+        )
+        if refused:
+            return refused
+    command = transactions.commit_offsets(name, who, group, generation, member, offsets)
+    return (await broker.transactions.write(command)).error
+
+
+def _consumer_refusal(group: Group | None, generation: int, member: str, instance: str | None) -> str:
+    """Return why the consumer that a producer names may not commit (KIP-447); "" if it may, or if none is named."""
+    if generation < 0 and (group is None or not group.members or (not member and instance is None)):
+        return ""
+    if group is None:
+        return "ILLEGAL_GENERATION"
+    if member not in group.members or instance not in (None, group.members[member].instance):
+        is_taken = instance is not None and any(one.instance == instance for one in group.members.values())
+        return "FENCED_INSTANCE_ID" if is_taken else "UNKNOWN_MEMBER_ID"
+    return "" if generation == group.generation else "ILLEGAL_GENERATION"
 
 
 async def end_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
@@ -144,8 +192,11 @@ async def end_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
 
 
 def _refusal(broker: KafkaBroker, name: str) -> str:
-    refused = broker.transactions.refusal(CALLER.get().user, name.encode())
-    return refused or ("" if 0 < len(name) <= NAME_MAX else "INVALID_REQUEST")
+    return broker.transactions.refusal(CALLER.get().user, name.encode()) or _invalid_name(name)
+
+
+def _invalid_name(name: str) -> str:
+    return "" if 0 < len(name) <= NAME_MAX else "INVALID_REQUEST"
 
 
 def _producer(request: Any) -> ProducerEpoch:

@@ -46,6 +46,10 @@ class Acl:
         names, prefixes = self.allowed[operation]
         return name.startswith(prefixes) or name in names
 
+    def allows_any(self, operation: Operation) -> bool:
+        """Whether an operation is allowed on at least one resource."""
+        return any(self.allowed[operation])
+
 
 @dataclass(frozen=True, slots=True)
 class User:

@@ -13,9 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
-from message_log import make_topic, settings
+from message_log import make_topic, settings, transfer
 from skips import cannot
-from waiting import until
 
 from outlast.pace import scaled
 from raftlog.testing.local_cluster import LocalCluster
@@ -68,12 +67,8 @@ def kill(cluster: LocalCluster) -> None:
     cluster.leader().kill()
 
 
-def transfer(cluster: LocalCluster) -> None:
-    successor = cluster.followers()[0]
-    until(
-        lambda: cluster.leader().ask("POST", f"/transfer/{successor.id}") and cluster.leader() is successor,
-        "the transfer",
-    )
+def hand_over(cluster: LocalCluster) -> None:
+    transfer(cluster, cluster.followers()[0])
 
 
 def committed(cluster: LocalCluster) -> tuple[list[list[int]], int]:
@@ -95,7 +90,7 @@ def committed(cluster: LocalCluster) -> tuple[list[list[int]], int]:
 
 def test_one_producer_ends_every_transaction_across_20_leader_changes(tmp_path: Path, kafkajs: str) -> None:
     cannot(None if kafkajs else "kafkajs cannot be fetched: there is no npm, or no network")
-    changes = list(itertools.product(MOMENTS, (kill, transfer))) * 2
+    changes = list(itertools.product(MOMENTS, (kill, hand_over))) * 2
     with LocalCluster(tmp_path).start() as cluster:
         make_topic(cluster, TOPIC, 2)
         first_term = cluster.leader().status()["term"]

@@ -302,6 +302,12 @@ def test_every_version_that_is_advertised_is_answered(cluster: LocalCluster) -> 
                     )
 
 
+def test_an_idempotent_producer_needs_write_access_to_some_topic(cluster: LocalCluster) -> None:
+    for user, expected in (("app", set()), ("topic-read", {"CLUSTER_AUTHORIZATION_FAILED"})):
+        with logged_in(cluster, user) as connection:
+            assert errors(ask(connection, "init_producer_id", transactional_id=None)) == expected
+
+
 def test_what_is_denied_is_neither_done_nor_shown(cluster: LocalCluster) -> None:
     leader = cluster.leader()
     with logged_in(cluster, "root") as root, logged_in(cluster, "app") as app:

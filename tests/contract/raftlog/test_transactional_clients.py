@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, TopicPartition
 from kafka_requests import ask, connect, errors, found
-from message_log import QUICK_SNAPSHOTS, Writer, begun, make_topic, settings
+from message_log import QUICK_SNAPSHOTS, Writer, begun, make_topic, settings, transfer
 from waiting import until
 
 from outlast.pace import scaled
@@ -112,6 +112,63 @@ def test_a_delayed_commit_does_not_commit_the_next_transaction(alone: LocalClust
             assert not errors(ask(present, "end_txn", **who, committed=False))
 
 
+@pytest.fixture(scope="module")
+def three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("moving"), profile="default").start() as local:
+        make_topic(local)
+        yield local
+
+
+def is_open(cluster: LocalCluster) -> bool:
+    leader = cluster.leader()
+    cluster.wait_equal()
+    return (
+        f'raftlog_open_transactions{{node_id="{leader.id}"}} 1'.encode() in leader.ask("GET", "/metrics")[1]
+    )
+
+
+def test_a_node_that_has_just_led_still_ends_the_transaction(three: LocalCluster) -> None:
+    former, (successor, bystander) = three.leader(), three.followers()
+    with connect(former.kafka) as connection, connect(bystander.kafka) as elsewhere:
+        who = started(connection, "handed-over")
+        add(connection, who, "t")
+        assert errors(ask(elsewhere, "end_txn", **who, committed=False)) == {"NOT_COORDINATOR"}
+        transfer(three, successor)
+        assert not errors(ask(connection, "end_txn", **who, committed=True))
+    assert not is_open(three)
+    with connect(successor.kafka) as connection:
+        assert errors(ask(connection, "end_txn", **who, committed=False)) == {"INVALID_TXN_STATE"}
+
+
+@pytest.mark.parametrize("arrives_at", ["the former leader", "the new leader"])
+def test_a_commit_delayed_across_a_leader_change_does_not_commit_the_next_transaction(
+    three: LocalCluster, arrives_at: str
+) -> None:
+    former, successor = three.leader(), three.followers()[0]
+    target = former if arrives_at == "the former leader" else successor
+    with connect(target.kafka) as abandoned, connect(former.kafka) as present:
+        ask(abandoned, "api_versions")
+        who = started(present, arrives_at)
+        add(present, who, "t")
+        assert not errors(ask(present, "end_txn", **who, committed=True))
+        add(present, who, "t")
+        transfer(three, successor)
+        with pytest.raises(ConnectionError):
+            ask(abandoned, "end_txn", **who, committed=True)
+    assert is_open(three)
+    with connect(successor.kafka) as connection:
+        assert not errors(ask(connection, "end_txn", **who, committed=False))
+
+
+def test_no_dead_leader_is_named_as_the_coordinator(three: LocalCluster) -> None:
+    dead = three.leader()
+    with connect(three.followers()[0].kafka) as connection:
+        dead.kill()
+        named = ask(connection, "find_coordinator", key="g").node_id
+    assert named == three.leader().id != dead.id
+    three.start().wait_equal()
+
+
 def test_clients_can_forge_neither_markers_nor_transactions(alone: LocalCluster) -> None:
     make_topic(alone, "forged")
     with connect(alone.leader().kafka) as connection:
@@ -163,10 +220,7 @@ def test_an_open_transaction_survives_a_snapshot_a_restart_and_a_new_leader(tmp_
         for node in cluster.nodes.values():
             node.kill()
         cluster.start()
-        until(
-            lambda: cluster.leader().ask("POST", f"/transfer/{away.id}") and cluster.leader() is away,
-            "it to lead",
-        )
+        transfer(cluster, away)
         assert visible(cluster, "t") == []
         offset = {"group_id": "g", "name": "t", "partition_indexes": (0,)}
         with connect(away.kafka) as connection:
