@@ -3,11 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
-from raftlog.groups.events import Answer, Decision, Event, Heartbeat, Leave, Reply
-from raftlog.groups.rebalance import Clock, Rebalance
+from raftlog.groups.events import Answer, Decision, Event, Heartbeat, Join, Reply
+from raftlog.groups.rebalance import Clock, Phase, Rebalance
 from raftlog.store.commands import Outcome
-from raftlog.store.consumer_groups import Group
+from raftlog.store.consumer_groups import Group, Member
+
+
+class GroupView(NamedTuple):
+    """A group as clients see it. During a rebalance, its members are not yet those in the log."""
+
+    group: Group
+    phase: Phase
+    members: list[Member]
 
 
 class Coordinator:
@@ -30,12 +39,31 @@ class Coordinator:
         """Take an event of a group. ticket: comes back with the answer."""
         group = self.active.get(name)
         if group is None:
-            if isinstance(event, Heartbeat | Leave):
-                self._decisions.append(Answer(ticket, Reply("UNKNOWN_MEMBER_ID")))
+            stored = self._stored().get(name)
+            if not isinstance(event, Join) or (event.member.id and stored is None):
+                commits_to_no_group = isinstance(event, Heartbeat) and event.commits and stored is None
+                error = "ILLEGAL_GENERATION" if commits_to_no_group else "UNKNOWN_MEMBER_ID"
+                self._decisions.append(Answer(ticket, Reply(error)))
                 return
-            group = self.active[name] = Rebalance(name, self._stored().get(name), self._clock, now)
+            group = self.active[name] = Rebalance(name, stored, self._clock, now)
         group.handle(event, ticket, now)
         self._gather(group)
+
+    def view(self, name: str) -> GroupView | None:
+        """Return a group, or None if it does not exist."""
+        if (active := self.active.get(name)) is not None:
+            return GroupView(active.group, active.reported_phase, active.members)
+        stored = self._stored().get(name)
+        return None if stored is None else GroupView(stored, Phase.EMPTY, [])
+
+    def names(self) -> list[str]:
+        """Return the names of all groups, sorted."""
+        return sorted(self._stored().keys() | self.active.keys())
+
+    def drop_if_empty(self, name: str) -> None:
+        """Forget the member IDs that an empty group has given out, because the group is being deleted."""
+        if name in self.active and self.active[name].phase == Phase.EMPTY:
+            del self.active[name]
 
     def stored(self, name: str, outcome: Outcome, now: float) -> None:
         """A proposed command has been applied, or never will be for all that is known."""

@@ -20,6 +20,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from raftlog.groups.events import Answer, Decision, Event, Heartbeat, Join, Leave, Propose, Reply, Sync
+from raftlog.groups.subscriptions import subscribed_topics
 from raftlog.store import consumer_groups
 from raftlog.store.commands import Outcome
 from raftlog.store.consumer_groups import Group, Member
@@ -48,6 +49,8 @@ class _Seat:
     silent_at: float
     joining: object = None
     syncing: object = None
+    owes_sync: bool = False
+    """Whether it has yet to ask for its assignment in this generation."""
 
     def renew(self, now: float) -> None:
         self.silent_at = now + self.member.session_ms / 1000
@@ -90,6 +93,11 @@ class Rebalance:
     def idle(self) -> bool:
         """Whether there is nothing here that the log does not know."""
         return self.phase == Phase.EMPTY and not (self._then or self._promised or self._waiting)
+
+    @property
+    def reported_phase(self) -> Phase:
+        """The phase that clients see. A group is empty once its last member has left, before the log has that."""
+        return Phase.EMPTY if self._then and not self._seats else self.phase
 
     @property
     def members(self) -> list[Member]:
@@ -149,6 +157,8 @@ class Rebalance:
         dead = [key for key, seat in self._seats.items() if seat.silent_at <= now and not self._waits(seat)]
         if self.phase == Phase.SYNCING and self._until <= now:
             dead = [key for key, seat in self._seats.items() if not self._waits(seat)]
+        elif self.phase == Phase.STABLE and self._until <= now:
+            dead = [key for key, seat in self._seats.items() if seat.owes_sync or seat.silent_at <= now]
         for key in dead:
             del self._seats[key]
         if dead:
@@ -163,7 +173,7 @@ class Rebalance:
         old = self._holder(member.instance)
         if not self._speaks(join):
             self._answer(ticket, Reply("INCONSISTENT_GROUP_PROTOCOL", member=member.id))
-        elif member.id in self._promised:
+        elif member.id in self._promised and member.instance is None:
             del self._promised[member.id]
             self._take_seat(join, ticket, now)
         elif member.id:
@@ -181,13 +191,10 @@ class Rebalance:
             self._take_seat(replace(join, member=replace(member, id=join.new_id)), ticket, now)
 
     def _speaks(self, join: Join) -> bool:
-        """Whether a consumer has a protocol in common with everyone else."""
-        member = join.member
-        own = {member.id, self._holder(member.instance)}
-        others = [member for member in self.members if member.id not in own]
-        if not join.protocol_type or (others and join.protocol_type != self.group.protocol_type):
+        """Whether a consumer has a protocol in common with all members, its own earlier self included."""
+        if not join.protocol_type or (self._seats and join.protocol_type != self.group.protocol_type):
             return False
-        return bool(_common([member, *others]))
+        return bool(_common([join.member, *self.members]))
 
     def _take_seat(self, join: Join, ticket: object, now: float) -> None:
         if not self._seats:
@@ -210,7 +217,7 @@ class Rebalance:
         if same and (self.phase == Phase.SYNCING or (self.phase == Phase.STABLE and not leads)):
             self._answer(ticket, self._joined(seat.member))  # its answer was lost
             return
-        seat.member = replace(join.member, assignment=seat.member.assignment)
+        seat.member = replace(join.member, instance=seat.member.instance, assignment=seat.member.assignment)
         seat.joining = ticket
         self._changed(now)
 
@@ -218,8 +225,7 @@ class Rebalance:
         """A static member was started again: it is the same member, and whoever had its place is fenced."""
         seat = self._seats[old]
         self._release(seat, Reply("FENCED_INSTANCE_ID", member=old))
-        same = seat.member.protocols == member.protocols
-        if self.phase == Phase.STABLE and same:
+        if self.phase == Phase.STABLE and self._assignment_fits(seat.member, member):
             leader = self.group.leader
 
             def taken(now: float) -> None:
@@ -232,6 +238,15 @@ class Rebalance:
         self._put(old, member, now)
         self._seats[member.id].joining = ticket
         self._changed(now)
+
+    def _assignment_fits(self, old: Member, new: Member) -> bool:
+        """Whether a restarted static member can keep its assignment: the protocol and its topics are unchanged.
+
+        The rest of its metadata, such as the partitions that it owned, differs after every restart.
+        """
+        protocol = _elected([new if member is old else member for member in self.members])
+        same_topics = subscribed_topics(self.group, [old]) == subscribed_topics(self.group, [new])
+        return protocol == self.group.protocol and same_topics
 
     def _put(self, old: str, member: Member, now: float) -> None:
         """Give a seat to a member's new self, in the old one's place."""
@@ -282,7 +297,7 @@ class Rebalance:
         members = {key: replace(seat.member, assignment=b"") for key, seat in self._seats.items()}
         group = Group(
             self.group.generation + 1,
-            self.group.protocol_type if members else "",
+            self.group.protocol_type,
             _elected(list(members.values())),
             self.group.leader if self.group.leader in here else next(iter(here), ""),
             members=members,
@@ -296,7 +311,7 @@ class Rebalance:
         self.phase = Phase.SYNCING if self._seats else Phase.EMPTY
         self._until = now + self._patience_s()
         for key, seat in self._seats.items():
-            seat.member = self.group.members[key]
+            seat.member, seat.owes_sync = self.group.members[key], True
             self._release(seat, self._joined(seat.member))
             seat.renew(now)
 
@@ -314,6 +329,7 @@ class Rebalance:
             self._answer(ticket, refused or _REBALANCING)
             return
         seat = self._seats[sync.member]
+        seat.owes_sync = False
         seat.renew(now)
         if self.phase == Phase.STABLE:
             self._answer(ticket, Reply(assignment=seat.member.assignment))

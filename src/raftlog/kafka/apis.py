@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from raftlog.kafka import (
     coordinator_requests,
+    group_admin_requests,
     group_requests,
     metadata_requests,
     offset_requests,
@@ -75,8 +76,8 @@ APIS: Final[dict[int, Api]] = {
     12: Api("heartbeat", (0, 3), group_requests.heartbeat),
     13: Api("leave_group", (0, 3), group_requests.leave_group),
     14: Api("sync_group", (0, 3), group_requests.sync_group),
-    15: Api("describe_groups", (0, 4), group_requests.describe_groups),
-    16: Api("list_groups", (0, 4), group_requests.list_groups),
+    15: Api("describe_groups", (0, 4), group_admin_requests.describe_groups),
+    16: Api("list_groups", (0, 4), group_admin_requests.list_groups),
     17: Api("sasl_handshake", (0, 1), None),
     18: Api("api_versions", (0, 3), api_versions),
     19: Api("create_topics", (2, 4), topic_requests.create_topics),
@@ -92,7 +93,7 @@ APIS: Final[dict[int, Api]] = {
     33: Api("alter_configs", (0, 1), topic_settings.alter_configs),
     36: Api("sasl_authenticate", (0, 1), None),
     37: Api("create_partitions", (0, 1), topic_requests.create_partitions),
-    42: Api("delete_groups", (0, 1), group_requests.delete_groups),
+    42: Api("delete_groups", (0, 1), group_admin_requests.delete_groups),
     44: Api("incremental_alter_configs", (0, 0), topic_settings.incremental_alter_configs),
     47: Api("offset_delete", (0, 0), group_requests.offset_delete),
 }

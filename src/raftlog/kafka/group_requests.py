@@ -1,8 +1,9 @@
-"""Requests about consumer groups and their offsets, one function each."""
+"""Requests about the members and the offsets of consumer groups, one function each."""
 
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
 from datetime import timedelta
 from secrets import token_hex
 from types import ModuleType
@@ -10,25 +11,32 @@ from typing import Any, Final
 
 from raftlog.groups.events import Event, Heartbeat, Join, Leave, Reply, Sync
 from raftlog.groups.rebalance import Phase
+from raftlog.groups.subscriptions import CONSUMER_PROTOCOL_TYPE, subscribed_topics
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import CALLER, group_denied, topic_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
 from raftlog.store import consumer_groups
-from raftlog.store.consumer_groups import Committed, Member, may_commit
+from raftlog.store.consumer_groups import Committed, Member
 
 _METADATA_MAX: Final = 4096
 """Longest note that comes with an offset, as in Kafka by default."""
 NAME_MAX: Final = 1_000
 """Of a group or a transactional id."""
+_DEFAULT_RETENTION: Final = timedelta(milliseconds=-1)
 
 
 # --- membership ---------------------------------------------------------------------------------------------
 
 
+def _refusal(group: str) -> str:
+    """Return the error for a membership request that is wrong on any node, or ""."""
+    return group_denied("read", group) or ("" if 0 < len(group) <= NAME_MAX else "INVALID_GROUP_ID")
+
+
 async def _ask(broker: KafkaBroker, group: str, event: Event) -> Reply:
-    denied = group_denied("read", group)
-    return Reply(denied) if denied else await broker.groups.ask(group, event)
+    refused = _refusal(group)
+    return Reply(refused) if refused else await broker.groups.ask(group, event)
 
 
 async def join_group(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
@@ -37,6 +45,9 @@ async def join_group(broker: KafkaBroker, request: Any, types: ModuleType) -> An
     session_ms = _milliseconds(request.session_timeout)
     rebalance_ms = _milliseconds(getattr(request, "rebalance_timeout", request.session_timeout))
     instance = getattr(request, "group_instance_id", None)
+    protocols: dict[str, bytes] = {}
+    for protocol in request.protocols:
+        protocols.setdefault(protocol.name, bytes(protocol.metadata))
     event = Join(
         Member(
             request.member_id,
@@ -44,19 +55,17 @@ async def join_group(broker: KafkaBroker, request: Any, types: ModuleType) -> An
             client.id,
             client.host,
             session_ms,
-            rebalance_ms if rebalance_ms > 0 else session_ms,
-            tuple((protocol.name, bytes(protocol.metadata)) for protocol in request.protocols),
+            rebalance_ms if rebalance_ms >= 0 else session_ms,
+            tuple(protocols.items()),
         ),
         request.protocol_type,
-        new_id=f"{instance or client.id}-{token_hex(16)}",
+        new_id=f"{(instance or client.id)[:NAME_MAX]}-{token_hex(16)}",
         comes_again=request.__version__ >= 4,
     )
-    if not 0 < len(request.group_id) <= NAME_MAX:
-        reply = Reply("INVALID_GROUP_ID")
-    elif not settings.session_timeout_ms_min <= session_ms <= settings.session_timeout_ms_max:
-        reply = Reply("INVALID_SESSION_TIMEOUT")
-    else:
+    if settings.session_timeout_ms_min <= session_ms <= settings.session_timeout_ms_max:
         reply = await _ask(broker, request.group_id, event)
+    else:
+        reply = Reply(_refusal(request.group_id) or broker.groups.unavailable() or "INVALID_SESSION_TIMEOUT")
     return make(
         types.JoinGroupResponse,
         throttle_time=NO_THROTTLE,
@@ -97,16 +106,15 @@ async def leave_group(broker: KafkaBroker, request: Any, types: ModuleType) -> A
     """Let members go at once, so that nobody waits for their sessions to end."""
     many = getattr(request, "members", None)
     replies: list[tuple[Any, str]] = []
-    async for member in broker.node.turns.each([request] if many is None else many):
+    refused = _refusal(request.group_id) or broker.groups.unavailable()
+    async for member in broker.node.turns.each(() if refused else [request] if many is None else many):
         leave = Leave(member.member_id, getattr(member, "group_instance_id", None))
         replies.append((member, (await _ask(broker, request.group_id, leave)).error))
-    of_all = group_denied("read", request.group_id) or next(
-        (error for _, error in replies if "COORDINATOR" in error), ""
-    )
+    of_all = refused or next((error for _, error in replies if "COORDINATOR" in error), "")
     return make(
         types.LeaveGroupResponse,
         throttle_time=NO_THROTTLE,
-        error_code=code(replies[0][1] if many is None else of_all),
+        error_code=code(of_all or (replies[0][1] if many is None else "")),
         members=tuple(
             make(
                 types.MemberResponse,
@@ -123,55 +131,76 @@ async def leave_group(broker: KafkaBroker, request: Any, types: ModuleType) -> A
 # --- offsets ------------------------------------------------------------------------------------------------
 
 
+def _partition_refusal(broker: KafkaBroker, topic: str, number: int) -> str:
+    """Return why a group's offset of a partition may not be changed, or ""."""
+    is_known = broker.machine.lists(topic.encode(), number)
+    return topic_denied("read", topic) or ("" if is_known else "UNKNOWN_TOPIC_OR_PARTITION")
+
+
+def _by_topic(errors: dict[tuple[str, int], str], topic_kind: type, partition_kind: type) -> Iterator[Any]:
+    """Yield the topics of a response that has an error code for each partition."""
+    topics: dict[str, list[tuple[int, str]]] = {}
+    for (topic, number), error in errors.items():
+        topics.setdefault(topic, []).append((number, error))
+    for topic, results in topics.items():
+        partitions = (
+            make(partition_kind, partition_index=number, error_code=code(error)) for number, error in results
+        )
+        yield make(topic_kind, name=topic, partitions=partitions)
+
+
+def _partitions(request: Any) -> dict[tuple[str, int], Any]:
+    """Return a request's partitions by topic and number. Of duplicates, the last one counts."""
+    return {
+        (topic.name, partition.partition_index): partition
+        for topic in request.topics
+        for partition in topic.partitions
+    }
+
+
 def offsets_to_commit(
     broker: KafkaBroker, request: Any
 ) -> tuple[dict[tuple[str, int], Committed], dict[tuple[str, int], str]]:
     """Return the offsets of a request that may be committed, and the errors of the others."""
     at_ms = int(time.time() * 1000)
+    retention = getattr(request, "retention_time", _DEFAULT_RETENTION)
+    if retention != _DEFAULT_RETENTION:
+        # The log has one retention for all offsets, so the time that it counts from carries the difference.
+        at_ms += _milliseconds(retention) - int(broker.groups.settings.offsets_retention_s * 1000)
+    denied = group_denied("read", request.group_id)
     errors: dict[tuple[str, int], str] = {}
     offsets: dict[tuple[str, int], Committed] = {}
-    for topic in request.topics:
-        for partition in topic.partitions:
-            key = (topic.name, partition.partition_index)
-            if denied := group_denied("read", request.group_id) or topic_denied("read", topic.name):
-                errors[key] = denied
-            elif not broker.machine.lists(topic.name.encode(), partition.partition_index):
-                errors[key] = "UNKNOWN_TOPIC_OR_PARTITION"
-            elif len(partition.committed_metadata or "") > _METADATA_MAX:
-                errors[key] = "OFFSET_METADATA_TOO_LARGE"
-            else:
-                epoch = getattr(partition, "committed_leader_epoch", -1)
-                offsets[key] = Committed(
-                    partition.committed_offset, epoch, partition.committed_metadata, at_ms
-                )
+    for key, partition in _partitions(request).items():
+        if refused := denied or _partition_refusal(broker, *key):
+            errors[key] = refused
+        elif len(partition.committed_metadata or "") > _METADATA_MAX:
+            errors[key] = "OFFSET_METADATA_TOO_LARGE"
+        else:
+            epoch = getattr(partition, "committed_leader_epoch", -1)
+            offsets[key] = Committed(partition.committed_offset, epoch, partition.committed_metadata, at_ms)
     return offsets, errors
 
 
 async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Commit offsets; they are in the log before the answer."""
     offsets, errors = offsets_to_commit(broker, request)
-    generation = getattr(request, "generation_id_or_member_epoch", -1)
     instance = getattr(request, "group_instance_id", None)
-    member = Heartbeat(request.member_id, instance, generation, commits=True) if generation >= 0 else None
-    error = await broker.groups.commit(request.group_id, member, offsets) if offsets else ""
+    sender = Heartbeat(request.member_id, instance, request.generation_id_or_member_epoch, commits=True)
+    # A node that is not the coordinator yet, or any more, may not have heard of a topic.
+    unknown = broker.groups.unavailable() or "UNKNOWN_TOPIC_OR_PARTITION"
+    error = ""
+    if offsets or "OFFSET_METADATA_TOO_LARGE" in errors.values():
+        error = await broker.groups.commit(request.group_id, sender, offsets)
+    instead = {
+        "": error,
+        "OFFSET_METADATA_TOO_LARGE": error or "OFFSET_METADATA_TOO_LARGE",
+        "UNKNOWN_TOPIC_OR_PARTITION": unknown,
+    }
+    results = {key: instead.get(own := errors.get(key, ""), own) for key in _partitions(request)}
     return make(
         types.OffsetCommitResponse,
         throttle_time=NO_THROTTLE,
-        topics=(
-            make(
-                types.OffsetCommitResponseTopic,
-                name=topic.name,
-                partitions=tuple(
-                    make(
-                        types.OffsetCommitResponsePartition,
-                        partition_index=partition.partition_index,
-                        error_code=code(errors.get((topic.name, partition.partition_index), error)),
-                    )
-                    for partition in topic.partitions
-                ),
-            )
-            for topic in request.topics
-        ),
+        topics=_by_topic(results, types.OffsetCommitResponseTopic, types.OffsetCommitResponsePartition),
     )
 
 
@@ -179,6 +208,7 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
     """Say what a group has committed, −1 where nothing is; linearizable.
 
     With require_stable, a partition whose offset an open transaction may yet change is to be asked for again (KIP-447).
+    A group's error is repeated for each partition: aiokafka reads only those, and would otherwise reset its position.
     """
     error = group_denied("describe", request.group_id) or await broker.groups.fresh()
     group = broker.groups.stored(request.group_id)
@@ -188,7 +218,7 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
         broker.machine.transactions.unstable(request.group_id) if must_be_stable and not error else set()
     )
     if request.topics is None:
-        wanted = sorted(key for key in unstable.union(offsets) if not topic_denied("describe", key[0]))
+        wanted = sorted(key for key in offsets if not topic_denied("describe", key[0]))
     else:
         wanted = [(topic.name, number) for topic in request.topics for number in topic.partition_indexes]
     nothing = Committed(-1, -1, "", 0)
@@ -203,7 +233,7 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
             partition_index=number,
             committed_offset=committed.offset,
             committed_leader_epoch=committed.epoch,
-            metadata=committed.metadata,
+            metadata=committed.metadata or "",
             error_code=code(refused),
         )
         topics.setdefault(topic, []).append(partition)
@@ -219,122 +249,41 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
 
 
 async def offset_delete(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Remove a group's offsets of some partitions, unless it has members that may be reading them."""
-    keys = [
-        (topic.name, partition.partition_index)
-        for topic in request.topics
-        for partition in topic.partitions
-        if not topic_denied("read", topic.name)
-    ]
-    group = broker.groups.stored(request.group_id)
+    """Delete a group's offsets of some partitions, except for topics that its members subscribe to."""
+    name = request.group_id
     error = (
-        group_denied("delete", request.group_id)
-        or await broker.groups.fresh()
-        or ("GROUP_ID_NOT_FOUND" if group is None else "")
+        group_denied("delete", name) or ("" if name else "INVALID_GROUP_ID") or await broker.groups.fresh()
     )
-    busy = "GROUP_SUBSCRIBED_TO_TOPIC" if may_commit(group, -1, "") else ""
-    if not error and not busy:
-        error = await broker.groups.write(consumer_groups.forget(request.group_id, keys))
+    results: dict[tuple[str, int], str] = {}
+    if not error:
+        error, results = _deletable_offsets(broker, request)
+    if keys := [key for key, refused in results.items() if not refused]:
+        error = await broker.groups.write(consumer_groups.forget(name, keys))
+        if error == "GROUP_ID_NOT_FOUND":  # the group is not in the log yet, so it has no offsets
+            error = ""
     return make(
         types.OffsetDeleteResponse,
         throttle_time=NO_THROTTLE,
         error_code=code(error),
-        topics=tuple(
-            make(
-                types.OffsetDeleteResponseTopic,
-                name=topic.name,
-                partitions=tuple(
-                    make(
-                        types.OffsetDeleteResponsePartition,
-                        partition_index=partition.partition_index,
-                        error_code=code(error or topic_denied("read", topic.name) or busy),
-                    )
-                    for partition in topic.partitions
-                ),
-            )
-            for topic in request.topics
+        topics=_by_topic(
+            {} if error else results, types.OffsetDeleteResponseTopic, types.OffsetDeleteResponsePartition
         ),
     )
 
 
-# --- looking at groups --------------------------------------------------------------------------------------
-
-
-async def describe_groups(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say who is in a group and what each owns."""
-    error = await broker.groups.fresh()
-    return make(
-        types.DescribeGroupsResponse,
-        throttle_time=NO_THROTTLE,
-        groups=(_describe(broker, name, error, types) for name in dict.fromkeys(request.groups)),
-    )
-
-
-def _describe(broker: KafkaBroker, name: str, error: str, types: ModuleType) -> Any:
-    error = group_denied("describe", name) or error
-    coordinator, stored = (None, None) if error else (broker.groups.current(), broker.groups.stored(name))
-    active = coordinator.active.get(name) if coordinator is not None else None
-    group = active.group if active is not None else stored
-    members = active.members if active is not None else []
-    state = active.phase.value if active is not None else Phase.EMPTY.value if stored is not None else "Dead"
-    return make(
-        types.DescribedGroup,
-        error_code=code(error),
-        group_id=name,
-        group_state="" if error else state,
-        protocol_type=group.protocol_type if group else "",
-        protocol_data=group.protocol if group else "",
-        members=tuple(
-            make(
-                types.DescribedGroupMember,
-                member_id=member.id,
-                group_instance_id=member.instance,
-                client_id=member.client,
-                client_host=member.host,
-                member_metadata=member.metadata(group.protocol) if group else b"",
-                member_assignment=member.assignment,
-            )
-            for member in members
-        ),
-    )
-
-
-async def list_groups(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """List the groups that this node coordinates; clients ask every node and put the lists together."""
-    wanted = set(getattr(request, "states_filter", ()))
-    return make(
-        types.ListGroupsResponse,
-        throttle_time=NO_THROTTLE,
-        error_code=code(""),
-        groups=tuple(
-            make(types.ListedGroup, group_id=name, protocol_type=kind, group_state=state)
-            for name, (kind, state) in sorted(broker.groups.listed().items())
-            if (not wanted or state in wanted) and not group_denied("describe", name)
-        ),
-    )
-
-
-async def delete_groups(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Remove groups that have no members, with their offsets."""
-    error = await broker.groups.fresh()
-    return make(
-        types.DeleteGroupsResponse,
-        throttle_time=NO_THROTTLE,
-        results=tuple(
-            [
-                make(
-                    types.DeletableGroupResult,
-                    group_id=name,
-                    error_code=code(
-                        group_denied("delete", name)
-                        or error
-                        or await broker.groups.write(consumer_groups.delete(name))
-                    ),
-                )
-                async for name in broker.node.turns.each(request.groups_names)
-            ]
-        ),
-    )
+def _deletable_offsets(broker: KafkaBroker, request: Any) -> tuple[str, dict[tuple[str, int], str]]:
+    """Return the group's error, and each partition's error, which is "" if its offset may be deleted."""
+    view = broker.groups.view(request.group_id)
+    if view is None:
+        return "GROUP_ID_NOT_FOUND", {}
+    if view.phase != Phase.EMPTY and view.group.protocol_type != CONSUMER_PROTOCOL_TYPE:
+        return "NON_EMPTY_GROUP", {}
+    in_use = set() if view.phase == Phase.EMPTY else subscribed_topics(view.group, view.members)
+    return "", {
+        (topic, number): _partition_refusal(broker, topic, number)
+        or ("GROUP_SUBSCRIBED_TO_TOPIC" if in_use is None or topic.encode() in in_use else "")
+        for topic, number in _partitions(request)
+    }
 
 
 def _milliseconds(value: timedelta) -> int:

@@ -10,17 +10,19 @@ import time
 from typing import Final
 
 from raftlog.config import GroupSettings
-from raftlog.groups.coordinator import Coordinator
-from raftlog.groups.events import Answer, Event, Heartbeat, Reply
+from raftlog.groups.coordinator import Coordinator, GroupView
+from raftlog.groups.events import Answer, Event, Heartbeat, Join, Reply, Sync
 from raftlog.groups.rebalance import Clock, Phase
 from raftlog.kafka.errors import FOR_COORDINATORS
 from raftlog.node.ready_loop import ReadyLoop
 from raftlog.store import consumer_groups
 from raftlog.store.commands import Outcome
-from raftlog.store.consumer_groups import NO_GENERATION, Committed, Group
+from raftlog.store.consumer_groups import GROUPS_MAX, NO_GENERATION, Committed, Group
 
 _STALL_S: Final = 1.0
 _EXPIRY_S: Final = 10.0
+_UNUSED_GROUPS_S: Final = 600.0
+"""How often groups with neither members nor offsets are removed, as in Kafka. Until then they are listed as empty."""
 
 
 class GroupService:
@@ -32,7 +34,7 @@ class GroupService:
         self._coordinator: Coordinator | None = None
         self._term = 0
         self._loading = False
-        self._ticked = self._expired = time.monotonic()
+        self._ticked = self._checked = self._expired = time.monotonic()
         self._stalled_s = 0.0
 
     # --- being the coordinator ----------------------------------------------------------------------------
@@ -74,11 +76,22 @@ class GroupService:
             return
         coordinator.tick(self._now())
         self._act(coordinator)
-        if now - self._expired >= _EXPIRY_S:
+        if now - self._checked >= min(_EXPIRY_S, self.settings.offsets_retention_s):
+            self._checked = now
+            self._expire(now)
+
+    def _expire(self, now: float) -> None:
+        consumers, retention_s = self._machine.consumers, self.settings.offsets_retention_s
+        at_ms, retention_ms = int(time.time() * 1000), int(retention_s * 1000)
+        expired = consumers.expired(at_ms, retention_ms)
+        unused_are_due = (
+            now - self._expired >= min(_UNUSED_GROUPS_S, retention_s)
+            or len(consumers.groups) > GROUPS_MAX // 2
+        )
+        if any(expired.values()) or (expired and unused_are_due):
+            self._ready_loop.propose(consumer_groups.expire(at_ms, retention_ms), lambda outcome: None)
+        if unused_are_due:
             self._expired = now
-            at_ms, retention_ms = int(time.time() * 1000), int(self.settings.offsets_retention_s * 1000)
-            if self._machine.consumers.expired(at_ms, retention_ms):
-                self._ready_loop.propose(consumer_groups.expire(at_ms, retention_ms), lambda outcome: None)
 
     def _act(self, coordinator: Coordinator) -> None:
         """Do what the coordinator has decided."""
@@ -101,14 +114,24 @@ class GroupService:
 
     # --- what clients ask ---------------------------------------------------------------------------------
 
+    def unavailable(self) -> str:
+        """Return the error for a request that this node cannot coordinate now, or "" if it can."""
+        if self.current() is not None:
+            return ""
+        return "COORDINATOR_LOAD_IN_PROGRESS" if self._ready_loop.core.leads else "NOT_COORDINATOR"
+
     async def ask(self, group: str, event: Event) -> Reply:
         """Give the coordinator an event and wait for the answer, which a rebalance may take its time for."""
         coordinator = self.current()
         if coordinator is None:
-            loading = self._ready_loop.core.leads
-            if loading and isinstance(event, Heartbeat) and not event.commits:
-                return Reply()  # as Kafka does: some clients give up a group for any other answer
-            return Reply("COORDINATOR_LOAD_IN_PROGRESS" if loading else "NOT_COORDINATOR")
+            # Like Kafka, spare heartbeats and syncs the news that it is loading: some clients give up on it.
+            if self._ready_loop.core.leads and isinstance(event, Heartbeat) and not event.commits:
+                return Reply()
+            if self._ready_loop.core.leads and isinstance(event, Sync):
+                return Reply("REBALANCE_IN_PROGRESS")
+            return Reply(self.unavailable())
+        if isinstance(event, Join) and not self._machine.consumers.has_room_for(group):
+            return Reply("POLICY_VIOLATION")
         ticket: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
         coordinator.handle(group, event, ticket, self._now())
         self._act(coordinator)
@@ -118,19 +141,36 @@ class GroupService:
             coordinator.gone(group, ticket, self._now())
             raise
 
-    async def commit(
-        self, group: str, member: Heartbeat | None, offsets: dict[tuple[str, int], Committed]
-    ) -> str:
-        """Commit offsets as a member, or as nobody for consumers that assign partitions to themselves.
+    async def commit(self, group: str, sender: Heartbeat, offsets: dict[tuple[str, int], Committed]) -> str:
+        """Commit offsets. Return the error, or "" for none.
 
-        Returns the error, "" for none.
+        A sender without a generation is an admin client or assigns partitions to itself. It may commit only while
+        the group is empty.
         """
-        if member is not None:
-            refused = (await self.ask(group, member)).error
-            if refused:
+        generation, member = NO_GENERATION, ""
+        view = self.view(group) if sender.generation < 0 else None
+        if sender.generation >= 0 or (view is not None and view.phase != Phase.EMPTY):
+            if refused := (await self.ask(group, sender)).error:
                 return refused
-        generation, name = (member.generation, member.member) if member else (NO_GENERATION, "")
-        return await self.write(consumer_groups.commit(group, generation, name, offsets))
+            generation, member = sender.generation, sender.member
+        if not offsets:
+            return self.unavailable()
+        return await self.write(consumer_groups.commit(group, generation, member, offsets))
+
+    async def delete(self, group: str) -> str:
+        """Delete an empty group with its offsets, after fresh(). Return the error, or "" for none."""
+        coordinator = self.current()
+        if coordinator is None:
+            return self.unavailable()
+        view = coordinator.view(group)
+        if view is None:
+            return "GROUP_ID_NOT_FOUND"
+        if view.phase != Phase.EMPTY:
+            return "NON_EMPTY_GROUP"
+        coordinator.drop_if_empty(group)
+        error = await self.write(consumer_groups.delete(group))
+        # The log does not know a group that has only given out member IDs.
+        return "" if error == "GROUP_ID_NOT_FOUND" else error
 
     async def write(self, command: bytes) -> str:
         """Put a command into the log; return its error as clients of groups know it."""
@@ -140,28 +180,20 @@ class GroupService:
         return FOR_COORDINATORS.get(error, error)
 
     async def fresh(self) -> str:
-        """Wait until all that was committed before is applied here; return the error, "" when it is."""
+        """Wait until the coordinator is loaded and has all that was committed before. Return the error, or ""."""
         if not self._ready_loop.core.leads:
             return "NOT_COORDINATOR"
+        self.current()  # a new leader starts to load, and that read is answered before ours
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._ready_loop.read(lambda outcome: None if done.done() else done.set_result(outcome))
         error = (await done).error
-        return FOR_COORDINATORS.get(error, error)
+        return FOR_COORDINATORS.get(error, error) or self.unavailable()
+
+    def view(self, name: str) -> GroupView | None:
+        """Return a group, or None if it does not exist or this node does not coordinate it."""
+        coordinator = self.current()
+        return None if coordinator is None else coordinator.view(name)
 
     def stored(self, name: str) -> Group | None:
         """Return what the log says of a group."""
         return self._machine.consumers.groups.get(name)
-
-    def listed(self) -> dict[str, tuple[str, str]]:
-        """Return each group's type of protocol and state by its name; none on a node that does not lead."""
-        coordinator = self.current()
-        if coordinator is None:
-            return {}
-        stored = {
-            name: (group.protocol_type, Phase.EMPTY.value)
-            for name, group in self._machine.consumers.groups.items()
-        }
-        active = {
-            name: (one.group.protocol_type, one.phase.value) for name, one in coordinator.active.items()
-        }
-        return stored | active

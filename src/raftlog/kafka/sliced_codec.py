@@ -9,6 +9,7 @@ from __future__ import annotations
 import io
 from collections.abc import Callable
 from dataclasses import fields, is_dataclass
+from datetime import timedelta
 from functools import cache
 from typing import Any, Final, NamedTuple, get_args, get_type_hints
 
@@ -23,6 +24,8 @@ from raftlog.turns import Turns
 ELEMENTS_MAX: Final = 25_000
 """Of all lists of a request together: enough to name every partition, each under a topic of its own."""
 RESPONSE_BYTES_MAX: Final = 100 << 20
+_DURATION_MS_MAX: Final = 1 << 50
+"""About 35,000 years."""
 
 
 class FieldLayout(NamedTuple):
@@ -35,6 +38,12 @@ class FieldLayout(NamedTuple):
     has_parts: bool
 
 
+def _read_duration(data: memoryview, at: int) -> tuple[timedelta, int]:
+    """Read a 64-bit duration. kio's reader fails on the largest values, which clients use for "forever"."""
+    milliseconds, size = readers.read_int64(data, at)
+    return timedelta(milliseconds=max(-_DURATION_MS_MAX, min(milliseconds, _DURATION_MS_MAX))), size
+
+
 @cache
 def _layout(kind: Any) -> list[FieldLayout]:
     hints, layout = get_type_hints(kind), []
@@ -43,6 +52,8 @@ def _layout(kind: Any) -> list[FieldLayout]:
             lists = [get_args(hint) for hint in (hints[field.name], *get_args(hints[field.name]))]
             element = next((inner[0] for inner in lists if Ellipsis in inner), None)
             read = get_field_reader(kind, field, False, False)
+            if field.metadata.get("kafka_type") == "timedelta_i64":
+                read = _read_duration
             write = get_field_writer(field, kind.__flexible__, False, False)
             layout.append(FieldLayout(field.name, element, read, write, is_dataclass(element)))
     return layout

@@ -291,6 +291,13 @@ def test_every_request_needs_its_operation_and_no_other_will_do(cluster: LocalCl
                         )
 
 
+def test_a_group_lists_only_the_operations_that_the_user_has(cluster: LocalCluster) -> None:
+    for granted, bits in {"read": (3, 8), "delete": (6, 8), "describe": (8,)}.items():
+        with logged_in(cluster, f"group-{granted}", cluster.leader().kafka) as connection:
+            response = ask(connection, "describe_groups", groups=("acl",), include_authorized_operations=True)
+            assert response.groups[0].authorized_operations == sum(1 << bit for bit in bits)
+
+
 def test_every_version_that_is_advertised_is_answered(cluster: LocalCluster) -> None:
     with logged_in(cluster, "root") as root:
         for api in APIS.values():
