@@ -22,7 +22,7 @@ from typing import Any
 from zlib import crc32
 
 from raftlog.config import ObjectStoreSettings
-from raftlog.errors import CorruptError, RaftlogError
+from raftlog.errors import ConfigError, CorruptError, RaftlogError
 from raftlog.snapshot.files import Snapshot, decode, encode, pack, pieces_of, unpack
 from raftlog.store.partition_file import Piece
 
@@ -38,7 +38,8 @@ class Bucket:
     def __init__(self, settings: ObjectStoreSettings, codec: str) -> None:
         self._bucket, self._codec = settings.s3_bucket, codec
         self._prefix = settings.s3_prefix.strip("/") + "/" if settings.s3_prefix.strip("/") else ""
-        self._client = _client(settings)
+        with _client_errors(ConfigError, "object_store: cannot create the S3 client"):
+            self._client = _client(settings)
 
     def upload(self, snapshot: Snapshot, topics: Path, keep: int) -> int:
         """Copy a snapshot and whatever of its pieces is not there yet; return the bytes sent.
@@ -145,14 +146,16 @@ def _unpacked(stored: bytes, piece: Piece, name: str) -> bytes:
 
 
 @contextmanager
-def _client_errors() -> Iterator[None]:
+def _client_errors(
+    kind: type[RaftlogError] = RaftlogError, what: str = "the bucket is unavailable"
+) -> Iterator[None]:
     """Turn whatever a bucket's client raises into a RaftlogError."""
     from botocore.exceptions import BotoCoreError, ClientError
 
     try:
         yield
     except (BotoCoreError, ClientError, OSError, KeyError, ValueError) as error:
-        raise RaftlogError(f"the bucket is unavailable: {error}") from error
+        raise kind(f"{what}: {error}") from error
 
 
 def _piece_name(topic: str, number: int, piece: Piece) -> str:

@@ -11,13 +11,12 @@ from pathlib import Path
 
 import boto3
 import pytest
-from botocore.exceptions import ClientError
 from confluent_kafka import Producer
 from minio_server import running_minio
 
 from outlast.pace import scaled
 from raftlog.config import ObjectStoreSettings
-from raftlog.errors import RaftlogError
+from raftlog.errors import ConfigError, RaftlogError
 from raftlog.snapshot.bucket import Bucket
 from raftlog.testing.local_cluster import LocalCluster, free_ports, wait_for
 
@@ -170,18 +169,31 @@ def test_rubbish_in_the_bucket_is_never_restored(endpoint: str, tmp_path: Path) 
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.parametrize("source", ["environment", "config file"])
-def test_a_stated_checksum_setting_is_honoured(
-    endpoint: str, source: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("stated_in", ["nowhere", "environment", "config file"])
+def test_newer_checksums_are_sent_only_if_the_user_asks_for_them(
+    endpoint: str, stated_in: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    name = source.replace(" ", "-")
-    boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1").create_bucket(Bucket=name)
-    store = ObjectStoreSettings(backend="s3", s3_bucket=name, s3_endpoint_url=endpoint)
-    Bucket(store, "zstd")._put("piece", bytes(1 << 20))
-    if source == "environment":
+    """MinIO accepts them, but other stores do not (boto/boto3#4392), so this test reads the headers."""
+    monkeypatch.setenv("AWS_CONFIG_FILE", str(tmp_path / "config"))
+    if stated_in == "environment":
         monkeypatch.setenv("AWS_REQUEST_CHECKSUM_CALCULATION", "when_supported")
-    else:
+    elif stated_in == "config file":
         (tmp_path / "config").write_text("[default]\nrequest_checksum_calculation = when_supported\n")
-        monkeypatch.setenv("AWS_CONFIG_FILE", str(tmp_path / "config"))
-    with pytest.raises(ClientError, match="XXX"):  # which also shows that this MinIO rejects boto3's default
-        Bucket(store, "zstd")._put("piece", bytes(1 << 20))
+    name = stated_in.replace(" ", "-")
+    boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1").create_bucket(Bucket=name)
+    bucket = Bucket(ObjectStoreSettings(backend="s3", s3_bucket=name, s3_endpoint_url=endpoint), "zstd")
+    sent: set[str] = set()
+    bucket._client.meta.events.register(
+        "before-send.s3", lambda request, **_: sent.update(map(str.lower, request.headers))
+    )
+    bucket._put("piece", b"messages")
+    assert bucket._get("piece") == b"messages"
+    assert "content-md5" in sent
+    newer = {header for header in sent if "checksum" in header or header == "x-amz-trailer"}
+    assert bool(newer) == (stated_in != "nowhere"), newer
+
+
+def test_an_unknown_aws_profile_is_a_configuration_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("AWS_PROFILE", "absent")
+    with pytest.raises(ConfigError, match=r"object_store: .*absent"):
+        Bucket(ObjectStoreSettings(backend="s3", s3_bucket="b"), "zstd")
