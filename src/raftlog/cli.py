@@ -220,7 +220,7 @@ async def _run(config: NodeConfig) -> int:
         await http.start((lambda: credentials.for_clients) if credentials else None)
         await node.stopped.wait()
     finally:
-        await node.stop()
+        await node.stop(broker.transactions.drain)
         for listener in listeners:
             await listener.close()
         await http.close()

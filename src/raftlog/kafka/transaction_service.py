@@ -13,6 +13,7 @@ from typing import Final, Protocol
 
 from raftlog.kafka.errors import FOR_COORDINATORS
 from raftlog.kafka.leader_watch import LeaderWatch
+from raftlog.node.catalog import comes_true
 from raftlog.node.node import Node
 from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN
 from raftlog.security.users import User
@@ -25,6 +26,9 @@ log = logging.getLogger("raftlog")
 
 _EXPIRY_S: Final = 0.5
 _RESEND_S: Final = 0.02
+_ARRIVAL_S: Final = 0.02
+"""For the EndTxn of a client that has just found this node to be the coordinator."""
+_DRAIN_S: Final = 1.0
 _NO_CONNECTION: Final = -1
 """A token that no connection has."""
 
@@ -57,7 +61,7 @@ class TransactionService:
         self._node, self._leadership = node, leadership
         self._ready_loop, self._machine = node.controller.ready_loop, node.controller.machine
         self._next_expiry = 0.0
-        self._term = 0
+        self._term = self._ending = 0
         self._ready_loop.on_applied.append(self._take_over)
 
     def refusal(self, user: User, name: bytes) -> str:
@@ -76,10 +80,22 @@ class TransactionService:
     async def end(self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool) -> Outcome:
         """Commit or abort a transaction, even if this node loses leadership meanwhile: kafkajs asks only once."""
         is_responsible = self._leadership.led_recently
-        outcome = await self._ready_loop.commit(transactions.end(name, who, now_ms(), origin, commit=commit))
-        if is_responsible and outcome in (NOT_LEADER, UNKNOWN):
-            outcome = await self._end_at_next_leader(name, who, origin, commit=commit)
+        self._ending += 1
+        try:
+            outcome = await self._ready_loop.commit(
+                transactions.end(name, who, now_ms(), origin, commit=commit)
+            )
+            if is_responsible and outcome in (NOT_LEADER, UNKNOWN):
+                outcome = await self._end_at_next_leader(name, who, origin, commit=commit)
+        finally:
+            self._ending -= 1
         return _for_clients(outcome)
+
+    async def drain(self) -> None:
+        """Before this node stops, answer the EndTxn requests that are here or on their way."""
+        if self._ending or self._machine.transactions.open():
+            await asyncio.sleep(_ARRIVAL_S)
+            await comes_true(lambda: not self._ending, _DRAIN_S)
 
     async def _end_at_next_leader(
         self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool

@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import logging
 import time
+from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 from raftlog.config import NodeConfig
@@ -213,12 +214,17 @@ class Node:
             shard.halt()
         self.stopped.set()
 
-    async def stop(self) -> None:
-        """Hand leadership over where there is someone to take it, then close everything in order."""
+    async def stop(self, drain: Callable[[], Awaitable[None]] | None = None) -> None:
+        """Hand leadership over where there is someone to take it, then close everything in order.
+
+        drain: awaited after leadership has moved, while this node still runs as a follower.
+        """
         self._balancers = {}
         if self.failure is None:
             leaving = [shard.core for shard in self.shards if shard.step_aside()]
             await comes_true(lambda: not any(core.leads for core in leaving), _STEP_ASIDE_S)
+            if drain is not None and leaving and not self.controller.core.leads:
+                await drain()
         if self._ticker is not None:
             self._ticker.cancel()
         if self._scrubber is not None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import signal
 from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
@@ -11,7 +12,7 @@ from typing import Any
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, TopicPartition
-from kafka_requests import ask, connect, errors, found
+from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import QUICK_SNAPSHOTS, Writer, begun, make_topic, settings, transfer
 from waiting import until
 
@@ -158,6 +159,24 @@ def test_a_commit_delayed_across_a_leader_change_does_not_commit_the_next_transa
     assert is_open(three)
     with connect(successor.kafka) as connection:
         assert not errors(ask(connection, "end_txn", **who, committed=False))
+
+
+def test_a_leader_that_shuts_down_answers_a_commit_first(three: LocalCluster) -> None:
+    leader, followers = three.leader(), three.followers()
+    with connect(leader.kafka) as connection:
+        who = started(connection, "drained")
+        add(connection, who, "t")
+        sent = request("end_txn", **who, committed=True)
+        for follower in followers:  # so that the commit is still waiting when the shutdown begins
+            follower.send_signal(signal.SIGSTOP)
+        leader.send_signal(signal.SIGTERM)
+        leader.status()
+        connection.sendall(sent)
+        for follower in followers:
+            follower.send_signal(signal.SIGCONT)
+        assert not errors(receive(connection, sent))
+    assert leader.stop() is not None
+    assert not is_open(three.start())
 
 
 def test_no_dead_leader_is_named_as_the_coordinator(three: LocalCluster) -> None:
