@@ -67,7 +67,7 @@ async def api_versions(_broker: KafkaBroker, _request: Any, types: ModuleType) -
 APIS: Final[dict[int, Api]] = {
     0: Api("produce", (0, 8), None),
     1: Api("fetch", (4, 11), None),
-    2: Api("list_offsets", (1, 5), offset_requests.list_offsets),
+    2: Api("list_offsets", (1, 7), offset_requests.list_offsets),
     3: Api("metadata", (1, 9), metadata_requests.metadata),
     8: Api("offset_commit", (2, 7), group_requests.offset_commit),
     9: Api("offset_fetch", (1, 7), group_requests.offset_fetch),

@@ -17,18 +17,19 @@ from typing import Final, Protocol
 from raftlog.core.types import NOBODY, ProgressState
 from raftlog.kafka.backpressure import SMALL_BYTES, Backpressure
 from raftlog.kafka.errors import code
+from raftlog.kafka.partition_errors import NO_EPOCH, epoch_error, missing_error
 from raftlog.kafka.produce_fetch import NO_REPLICA, Fetch, Fetched, PartitionFetch
 from raftlog.node.node import Node
 from raftlog.node.shard import Shard
 from raftlog.security.users import User
 from raftlog.store.commands import Outcome
-from raftlog.store.partition import Partition
+from raftlog.store.partition import BatchPlace, Partition
+from raftlog.store.record_batch import HEAD_BYTES
 from raftlog.turns import SLICE_S
 
 _RESPONSE_BYTES_MAX: Final = 50 << 20
 _READ_BYTES_MAX: Final = 4 << 20
 """Of one partition, but for a batch that is larger: that may be 60,000 batches to step over."""
-_WAIT_MS_MAX: Final = 60_000
 _CONFIRM_S: Final = 2.0
 _LAG_ENTRIES_MAX: Final = 10_000
 """No consumer is sent to a follower that is further behind."""
@@ -56,6 +57,8 @@ class PendingFetch:
     replicas: dict[Shard, int] = field(default_factory=dict)
     """Where the consumer should fetch instead."""
     awaited: set[Partition] = field(default_factory=set)
+    places: dict[PartitionFetch, BatchPlace] = field(default_factory=dict)
+    """Where its answer will begin, in the partitions whose bytes were counted."""
 
 
 class FetchService:
@@ -77,7 +80,7 @@ class FetchService:
             shard.ready_loop.on_applied.append(partial(self._wake, shard))
 
     def fetch(self, pending: PendingFetch) -> None:
-        """Answer with what there is, or wait for records, wait_ms at most."""
+        """Answer with what there is, or wait for bytes_min of records, wait_ms at most."""
         self.count += 1
         self._unanswered[pending.owner] = pending
         for wanted in pending.fetch.wanted:
@@ -125,7 +128,8 @@ class FetchService:
         # The consumer may have read further elsewhere than a follower or a new leader has applied. Told that its
         # offset is out of range, it would jump to the start or the end.
         return any(
-            _error(pending, shard, wanted) in ("UNKNOWN_TOPIC_OR_PARTITION", "OFFSET_OUT_OF_RANGE")
+            (partition := shard.machine.partition(wanted.topic, wanted.partition)) is None
+            or not partition.start <= wanted.offset <= partition.end
             for wanted in pending.by_shard[shard]
         )
 
@@ -156,11 +160,11 @@ class FetchService:
             pending.refused
             or set(pending.replicas.values()) != {NO_REPLICA}
             or min(fetch.wait_ms, fetch.bytes_min) <= 0
-            or any(self._has_news(pending, shard) for shard in pending.by_shard)
+            or self._is_due(pending)
         ):
             self._in_turn(self._answer, pending)
             return
-        wait_s = min(fetch.wait_ms, _WAIT_MS_MAX) / 1000
+        wait_s = fetch.wait_ms / 1000
         pending.timer = asyncio.get_running_loop().call_later(wait_s, self._in_turn, self._end_wait, pending)
         for shard, all_wanted in pending.by_shard.items():
             self._waiting[shard].add(pending)
@@ -187,17 +191,27 @@ class FetchService:
         ]
         return max(near, key=lambda node: progress[node].match, default=NO_REPLICA)
 
-    def _has_news(self, pending: PendingFetch, shard: Shard) -> bool:
-        """Whether a shard has records or an error to answer with."""
-        for wanted in pending.by_shard[shard]:
-            partition = shard.machine.partition(wanted.topic, wanted.partition)
-            if partition is None or not pending.user.topics.allows("read", wanted.topic):
-                return True
-            if wanted.offset != partition.end and not (
-                pending.fetch.read_committed and partition.stable <= wanted.offset < partition.end
-            ):
-                return True
-        return not self._may_serve(shard)
+    def _is_due(self, pending: PendingFetch) -> bool:
+        """Whether there is an error to answer with, or enough records."""
+        fetch, size, until = pending.fetch, 0, time.thread_time() + SLICE_S
+        for shard, all_wanted in pending.by_shard.items():
+            is_served = self._may_serve(shard)
+            for wanted in all_wanted:
+                partition = shard.machine.partition(wanted.topic, wanted.partition)
+                if partition is None or _error(pending, shard, wanted, partition, is_served):
+                    return True
+                end = partition.stable if fetch.read_committed else partition.end
+                if wanted.offset >= end:
+                    continue
+                if fetch.bytes_min <= HEAD_BYTES or time.thread_time() > until:
+                    return True
+                if (first := pending.places.get(wanted)) is None:
+                    first = pending.places[wanted] = partition.place_of(wanted.offset)
+                last = partition.place_of(end)
+                size += max(min(last.at - first.at, wanted.bytes_max), 0 if size else first.size)
+                if size >= fetch.bytes_min or last.file is not first.file:  # an answer is from one file
+                    return True
+        return False
 
     def _wake(self, shard: Shard) -> None:
         """Entries were applied: answer the fetches that have something now. Those of idle partitions cost nothing."""
@@ -211,7 +225,7 @@ class FetchService:
 
     def _look(self, pending: PendingFetch) -> None:
         self._woken.discard(pending)
-        if any(self._has_news(pending, shard) for shard in pending.by_shard):
+        if self._is_due(pending):
             self._end_wait(pending)
 
     def _end_wait(self, pending: PendingFetch) -> None:
@@ -238,37 +252,53 @@ class FetchService:
             pending.fetch.bytes_max, SMALL_BYTES if self._backpressure.is_full else _RESPONSE_BYTES_MAX
         )
         until = time.thread_time() + SLICE_S
-        answers, read_committed = [], pending.fetch.read_committed
+        answers, read_committed, is_first = [], pending.fetch.read_committed, True
         for wanted in pending.fetch.wanted:
             shard = self._node.shard_of(wanted.topic, wanted.partition)
-            is_served = shard not in pending.refused and self._may_serve(shard)
-            error = _error(pending, shard, wanted) if is_served else "NOT_LEADER_OR_FOLLOWER"
             partition = shard.machine.partition(wanted.topic, wanted.partition)
-            if partition is None or error not in ("", "OFFSET_OUT_OF_RANGE"):
+            is_served = shard not in pending.refused and self._may_serve(shard)
+            error = _error(pending, shard, wanted, partition, is_served)
+            if error or partition is None:
                 answers.append(Fetched(wanted, code(error), -1, -1, -1, b""))
                 continue
             start, end, stable = partition.start, partition.end, partition.stable
             replica = pending.replicas.get(shard, NO_REPLICA)
-            if error:
-                answers.append(Fetched(wanted, code(error), start, end, stable, b""))
-            elif left <= 0 or replica != NO_REPLICA or wanted.offset >= (stable if read_committed else end):
-                answers.append(Fetched(wanted, 0, start, end, stable, b"", replica))
-            else:
-                records = partition.read(wanted.offset, min(wanted.bytes_max, left, _READ_BYTES_MAX))
-                aborted: Sequence[tuple[int, int]] = ()
-                if read_committed:
-                    records, aborted = partition.transactions.for_read_committed(records, stable)
+            records, room = b"", min(wanted.bytes_max, left)
+            has_records = replica == NO_REPLICA and wanted.offset < (stable if read_committed else end)
+            if has_records and (is_first or room >= HEAD_BYTES):
+                records = partition.read(wanted.offset, min(room, _READ_BYTES_MAX))
+                if (
+                    len(records) > room and not is_first
+                ):  # only the first batch may exceed the limits (KIP-74)
+                    records = b""
+            aborted: Sequence[tuple[int, int]] | None = None
+            if read_committed:
+                records, aborted = partition.transactions.for_read_committed(records, stable)
+            if has_records and left > 0:
                 # Out of time is like out of room: the other partitions have their turn in the next fetch.
                 left = left - len(records) if time.thread_time() < until else 0
-                self.sent_bytes += len(records)
-                answers.append(Fetched(wanted, 0, start, end, stable, records, replica, aborted))
+            is_first = is_first and not records
+            self.sent_bytes += len(records)
+            answers.append(Fetched(wanted, 0, start, end, stable, records, replica, aborted))
         pending.answer(answers)
 
 
-def _error(pending: PendingFetch, shard: Shard, wanted: PartitionFetch) -> str:
+def _error(
+    pending: PendingFetch, shard: Shard, wanted: PartitionFetch, partition: Partition | None, is_served: bool
+) -> str:
+    """Return a partition's error, in Kafka's order. is_served: this node may serve its shard, and is up to date."""
+    if pending.fetch.error:
+        return pending.fetch.error
     if not pending.user.topics.allows("read", wanted.topic):
         return "TOPIC_AUTHORIZATION_FAILED"
-    partition = shard.machine.partition(wanted.topic, wanted.partition)
     if partition is None:
-        return "UNKNOWN_TOPIC_OR_PARTITION"
+        if is_served:
+            return "UNKNOWN_TOPIC_OR_PARTITION"
+        return "NOT_LEADER_OR_FOLLOWER" if shard.core.leads else missing_error(shard)
+    if error := epoch_error(shard, wanted.epoch):
+        return error
+    if not is_served:
+        return "NOT_LEADER_OR_FOLLOWER"
+    if pending.fetch.is_replica:  # members replicate by Raft, so this is Kafka's answer to an unknown replica
+        return "NOT_LEADER_OR_FOLLOWER" if wanted.epoch == NO_EPOCH else "UNKNOWN_LEADER_EPOCH"
     return "" if partition.start <= wanted.offset <= partition.end else "OFFSET_OUT_OF_RANGE"

@@ -10,79 +10,133 @@ from typing import Any, Final
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import topic_denied
 from raftlog.kafka.errors import code
+from raftlog.kafka.partition_errors import NO_EPOCH, epoch_error, missing_error
 from raftlog.kafka.schemas import NO_THROTTLE, make
 from raftlog.node.ready_loop import NOT_LEADER, ask
 from raftlog.node.shard import Shard
 from raftlog.store.partition import Partition
-from raftlog.store.time_search import first_at
+from raftlog.store.time_search import NOT_FOUND, first_at, newest
 
 LATEST: Final = -1
 EARLIEST: Final = -2
+MAX_TIMESTAMP: Final = -3
+_CONSUMER: Final = -1
+_DEBUGGER: Final = -2
+"""The replica ID of a client that wants an answer from a follower too."""
 
 
-async def _confirm(broker: KafkaBroker, partitions: Iterable[tuple[str, int]]) -> dict[Shard, str]:
-    """Wait until the partitions' shards are up to date here, where this node leads them; return each one's error."""
+async def _up_to_date(
+    broker: KafkaBroker, partitions: Iterable[tuple[str, int]], *, leader_only: bool = True
+) -> set[Shard]:
+    """Wait until the partitions' shards are up to date here, and return those that are (thesis §6.4)."""
 
-    async def confirm(shard: Shard) -> str:
-        return (await ask(shard.ready_loop.read, 5.0) if shard.core.leads else NOT_LEADER).error
+    async def confirm(shard: Shard) -> bool:
+        return (shard.core.leads or not leader_only) and not (await ask(shard.ready_loop.read, 5.0)).error
 
     shards = list({broker.node.shard_of(topic.encode(), number) for topic, number in partitions})
-    return dict(zip(shards, await asyncio.gather(*map(confirm, shards)), strict=True))
+    confirmed = await asyncio.gather(*map(confirm, shards))
+    return {shard for shard, is_confirmed in zip(shards, confirmed, strict=True) if is_confirmed}
+
+
+def _partition_error(
+    shard: Shard, partition: Partition | None, current_epoch: int, served: set[Shard]
+) -> str:
+    if partition is not None:
+        return epoch_error(shard, current_epoch) or ("" if shard in served else NOT_LEADER.error)
+    if shard in served:
+        return "UNKNOWN_TOPIC_OR_PARTITION"
+    return NOT_LEADER.error if shard.core.leads else missing_error(shard)
+
+
+def _epochs(partition: Partition, term: int) -> list[tuple[int, int]]:
+    """Return each leader epoch with its first offset. The present one counts even without records."""
+    epochs = partition.epochs()
+    return epochs if epochs and epochs[-1][0] >= term else [*epochs, (term, partition.end)]
 
 
 async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say where partitions begin and end, or where a time begins; linearizable (thesis §6.4)."""
-    errors = await _confirm(
-        broker,
-        ((topic.name, asked.partition_index) for topic in request.topics for asked in topic.partitions),
-    )
-    read_committed = bool(getattr(request, "isolation_level", 0))
-    topics = []
+    """Say where partitions begin and end, where a time begins, or which record is the newest; linearizable."""
+    wanted: dict[str, dict[int, list[Any]]] = {}
     for topic in request.topics:
-        answers = []
-        async for asked in broker.node.turns.each(topic.partitions):
-            shard = broker.node.shard_of(topic.name.encode(), asked.partition_index)
-            partition = shard.machine.partition(topic.name.encode(), asked.partition_index)
-            error, offset, timestamp = topic_denied("describe", topic.name) or errors[shard], -1, -1
-            if not error and partition is None:
-                error = "UNKNOWN_TOPIC_OR_PARTITION"
-            elif not error and partition is not None:
-                offset, timestamp = await _offset_at(
-                    broker, partition, _milliseconds(asked.timestamp), read_committed
-                )
-            answers.append(
-                make(
-                    types.ListOffsetsPartitionResponse,
-                    partition_index=asked.partition_index,
-                    error_code=code(error),
-                    timestamp=timestamp,
-                    offset=offset,
-                    leader_epoch=-1,
-                )
+        for asked in topic.partitions:
+            wanted.setdefault(topic.name, {}).setdefault(asked.partition_index, []).append(asked)
+    places = ((name, number) for name, numbers in wanted.items() for number in numbers)
+    served = await _up_to_date(broker, places, leader_only=request.replica_id != _DEBUGGER)
+    isolation = getattr(request, "isolation_level", 0)
+    read_committed = isolation == 1 and request.replica_id == _CONSUMER
+
+    async def answer(name: str, number: int, entries: list[Any]) -> Any:
+        shard, at_ms = broker.node.shard_of(name.encode(), number), entries[0].timestamp
+        partition = shard.machine.partition(name.encode(), number)
+        error = (
+            topic_denied("describe", name)
+            or ("UNKNOWN_SERVER_ERROR" if isolation not in (0, 1) else "")
+            or ("INVALID_REQUEST" if len(entries) > 1 else "")
+            or ("UNSUPPORTED_VERSION" if at_ms < MAX_TIMESTAMP else "")
+            or _partition_error(
+                shard, partition, getattr(entries[0], "current_leader_epoch", NO_EPOCH), served
             )
-        topics.append(make(types.ListOffsetsTopicResponse, name=topic.name, partitions=tuple(answers)))
+        )
+        (offset, timestamp), epoch, term = NOT_FOUND, NO_EPOCH, shard.core.term
+        if not error and partition is not None:
+            try:
+                offset, timestamp = await _offset_at(broker, partition, at_ms, read_committed)
+            except FileNotFoundError:  # deleted or compacted meanwhile; clients ask again
+                error = "LEADER_NOT_AVAILABLE"
+            begun = (epoch for epoch, first in _epochs(partition, term) if first <= offset)
+            epoch = term if at_ms == LATEST else max(begun, default=NO_EPOCH)
+        return make(
+            types.ListOffsetsPartitionResponse,
+            partition_index=number,
+            error_code=code(error),
+            timestamp=timestamp,
+            offset=offset,
+            leader_epoch=epoch,
+        )
+
+    topics = []
+    for name, numbers in wanted.items():
+        answers = [await answer(name, *asked) async for asked in broker.node.turns.each(numbers.items())]
+        topics.append(make(types.ListOffsetsTopicResponse, name=name, partitions=tuple(answers)))
     return make(types.ListOffsetsResponse, throttle_time=NO_THROTTLE, topics=tuple(topics))
+
+
+async def _offset_at(
+    broker: KafkaBroker, partition: Partition, asked: int, read_committed: bool
+) -> tuple[int, int]:
+    """Return an offset and its timestamp; NOT_FOUND if there is no such record, or the client may not read it yet."""
+    if asked == LATEST:
+        return partition.stable if read_committed else partition.end, -1
+    if asked == EARLIEST:
+        return partition.start, -1
+    async with broker.time_searches:
+        end = partition.stable if read_committed else partition.end
+        if asked == MAX_TIMESTAMP:
+            found = await newest(partition.stretches(), broker.node.turns)
+        else:
+            near = partition.around(asked)
+            found = NOT_FOUND if near is None else await first_at(near, asked, broker.node.turns)
+    return found if found[0] < end else NOT_FOUND
 
 
 async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Say where the records of a leader's epoch end. Consumers ask after a change of leader, to learn whether what
     they have read was truncated (KIP-320). Here it never is."""
-    errors = await _confirm(
+    served = await _up_to_date(
         broker, ((topic.topic, asked.partition) for topic in request.topics for asked in topic.partitions)
     )
 
     def answer(topic: str, asked: Any) -> Any:
         shard = broker.node.shard_of(topic.encode(), asked.partition)
         partition, term = shard.machine.partition(topic.encode(), asked.partition), shard.core.term
-        error, epoch, end = topic_denied("describe", topic), -1, -1
-        if error or errors[shard]:
-            error = error or "NOT_LEADER_OR_FOLLOWER"
-        elif partition is None:
-            error = "UNKNOWN_TOPIC_OR_PARTITION"
-        elif asked.current_leader_epoch not in (-1, term):
-            error = "FENCED_LEADER_EPOCH" if asked.current_leader_epoch < term else "UNKNOWN_LEADER_EPOCH"
-        elif 0 <= asked.leader_epoch <= term:
-            epoch, end = asked.leader_epoch, partition.end_of_epoch(asked.leader_epoch)
+        error = topic_denied("describe", topic) or _partition_error(
+            shard, partition, asked.current_leader_epoch, served
+        )
+        epoch, end = NO_EPOCH, -1
+        if not error and partition is not None and NO_EPOCH != asked.leader_epoch <= term:
+            epochs = _epochs(partition, term)
+            epoch = max((one for one, _ in epochs if one <= asked.leader_epoch), default=asked.leader_epoch)
+            end = next((first for one, first in epochs if one > asked.leader_epoch), partition.end)
         return make(
             types.EpochEndOffset,
             error_code=code(error),
@@ -102,25 +156,3 @@ async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: Modu
         for topic in request.topics
     ]
     return make(types.OffsetForLeaderEpochResponse, throttle_time=NO_THROTTLE, topics=topics)
-
-
-def _milliseconds(value: Any) -> int:
-    return int(value) if isinstance(value, int) else int(value.timestamp() * 1000)
-
-
-async def _offset_at(
-    broker: KafkaBroker, partition: Partition, asked: int, read_committed: bool
-) -> tuple[int, int]:
-    """Return an offset and its timestamp, (−1, −1) for a time after the last record."""
-    end = partition.stable if read_committed else partition.end
-    if asked == LATEST:
-        return end, -1
-    if asked == EARLIEST:
-        return partition.start, -1
-    try:
-        async with broker.time_searches:
-            near = partition.around(asked)
-            found = (-1, -1) if near is None else await first_at(near, asked, broker.node.turns)
-    except FileNotFoundError:  # deleted meanwhile
-        return partition.start, -1
-    return found if found[0] < end else (-1, -1)

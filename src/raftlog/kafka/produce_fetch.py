@@ -1,13 +1,14 @@
 """Produce and Fetch by hand: the two requests whose cost is every message's cost.
 
 kio parses any request from its schema and is used for all others; a Produce of one batch costs it about fifty
-times what it costs here. Layouts: kafka.apache.org/protocol; Produce 3 to 8, Fetch 4 to 11.
+times what it costs here. Layouts: kafka.apache.org/protocol; Produce 0 to 8, Fetch 4 to 11.
 """
 
 from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
+from itertools import groupby
 from typing import Final, NamedTuple
 
 from raftlog.errors import ProtocolError
@@ -17,6 +18,11 @@ _I32: Final = struct.Struct(">i")
 _I64: Final = struct.Struct(">q")
 _ELEMENTS_MAX: Final = 20_000
 """Of all lists of a request together: every partition, each under a topic of its own."""
+PRODUCE_VERSION_MIN: Final = 3
+"""Earlier versions carry messages of an older format. They are read only to be refused."""
+_PRODUCE_VERSION_MAX: Final = 8
+_FULL_FETCH_EPOCHS: Final = (0, -1)
+"""The session epochs of a fetch that lists all its partitions (KIP-227)."""
 NO_REPLICA: Final = -1
 
 
@@ -35,6 +41,7 @@ class Produce(NamedTuple):
     acks: int
     timeout_ms: int
     data: list[PartitionData]
+    version: int = _PRODUCE_VERSION_MAX
 
 
 class RequestReader:
@@ -76,10 +83,10 @@ class RequestReader:
         return count
 
 
-def read_produce(data: bytes, at: int) -> Produce:
+def read_produce(data: bytes, at: int, version: int = _PRODUCE_VERSION_MAX) -> Produce:
     """Return the Produce request in data from at on."""
     reader = RequestReader(data, at)
-    length = reader.number(_I16)
+    length = reader.number(_I16) if version >= PRODUCE_VERSION_MIN else -1
     transactional_id = reader.take(length) if length >= 0 else None
     acks = reader.number(_I16)
     timeout_ms = reader.number(_I32)
@@ -89,44 +96,64 @@ def read_produce(data: bytes, at: int) -> Produce:
         for _ in range(reader.count()):
             partition = reader.number(_I32)
             batches.append(PartitionData(topic, partition, reader.take(max(0, reader.number(_I32)))))
-    return Produce(transactional_id, acks, timeout_ms, batches)
+    return Produce(transactional_id, acks, timeout_ms, batches, version)
 
 
-def write_produce(
-    version: int, results: list[tuple[PartitionData, int, int]], messages: dict[int, str]
-) -> bytes:
-    """Return a Produce response. results: what was asked, error code, base offset, in the order asked.
+class Produced(NamedTuple):
+    """What one batch is answered. offset: of its first record. start: the partition's.
 
-    messages: why, for some of the results, by position; only version 8 can say so.
+    message: why it was refused. records: the positions of those that are at fault. Only version 8 has these two.
     """
-    parts = [_I32.pack(len(results))]
-    for position, (asked, error, offset) in enumerate(results):
-        parts.append(
-            _I16.pack(len(asked.topic))
-            + asked.topic
-            + struct.pack(">iihqq", 1, asked.partition, error, offset, -1)
-        )
-        if version >= 5:
-            parts.append(_I64.pack(0 if not error else -1))
-        if version >= 8:
-            reason = messages.get(position)
-            text = reason.encode() if reason else b""
-            parts.append(_I32.pack(0) + (_I16.pack(len(text)) + text if reason else _I16.pack(-1)))
-    parts.append(_I32.pack(0))
+
+    asked: PartitionData
+    error: int
+    offset: int = -1
+    start: int = -1
+    message: str = ""
+    records: Sequence[int] = ()
+
+
+def _text(text: bytes) -> bytes:
+    return _I16.pack(len(text)) + text
+
+
+def write_produce(version: int, results: list[Produced]) -> bytes:
+    """Return a Produce response, which names each topic once."""
+    by_topic: dict[bytes, list[Produced]] = {}
+    for result in results:
+        by_topic.setdefault(result.asked.topic, []).append(result)
+    parts = [_I32.pack(len(by_topic))]
+    for topic, of_topic in by_topic.items():
+        parts += (_text(topic), _I32.pack(len(of_topic)))
+        for asked, error, offset, start, message, records in of_topic:
+            parts.append(struct.pack(">ihq", asked.partition, error, offset))
+            if version >= 2:
+                parts.append(_I64.pack(-1))  # no LogAppendTime
+            if version >= 5:
+                parts.append(_I64.pack(start))
+            if version >= 8:
+                reason = _text(message.encode()) if message else _I16.pack(-1)
+                parts += (_I32.pack(len(records)), *(_I32.pack(at) + reason for at in records), reason)
+    if version >= 1:
+        parts.append(_I32.pack(0))
     return b"".join(parts)
 
 
 class PartitionFetch(NamedTuple):
-    """What is asked of one partition."""
+    """What is asked of one partition. epoch: the leader epoch that the client believes in."""
 
     topic: bytes
     partition: int
     offset: int
     bytes_max: int
+    epoch: int = -1
 
 
 class Fetch(NamedTuple):
-    """A Fetch request. rack: the consumer's."""
+    """A Fetch request. rack: the consumer's. is_replica: it claims to come from a broker.
+
+    error: why the whole request is refused.
+    """
 
     wait_ms: int
     bytes_min: int
@@ -134,6 +161,8 @@ class Fetch(NamedTuple):
     wanted: list[PartitionFetch]
     rack: str = ""
     read_committed: bool = False
+    is_replica: bool = False
+    error: str = ""
 
 
 _FETCH_HEAD: Final = struct.Struct(">iiiib")
@@ -143,35 +172,47 @@ def read_fetch(version: int, data: bytes, at: int) -> Fetch:
     """Return the Fetch request in data from at on."""
     reader = RequestReader(data, at)
     try:
-        _, wait_ms, bytes_min, bytes_max, isolation = _FETCH_HEAD.unpack_from(data, at)
+        replica, wait_ms, bytes_min, bytes_max, isolation = _FETCH_HEAD.unpack_from(data, at)
     except struct.error as error:
         raise ProtocolError("a request is truncated") from error
-    reader.at += _FETCH_HEAD.size + (8 if version >= 7 else 0)
-    wanted: list[PartitionFetch] = []
+    reader.at += _FETCH_HEAD.size
+    if version >= 7:
+        reader.number(
+            _I32
+        )  # the session's ID. No session is ever made, so there is none to continue or to close
+        if reader.number(_I32) not in _FULL_FETCH_EPOCHS:
+            return Fetch(0, 0, 0, [], error="FETCH_SESSION_ID_NOT_FOUND")
+    wanted: dict[tuple[bytes, int], PartitionFetch] = {}
     for _ in range(reader.count()):
         topic = reader.text()
         for _ in range(reader.count()):
             partition = reader.number(_I32)
-            if version >= 9:
-                reader.number(_I32)
+            epoch = reader.number(_I32) if version >= 9 else -1
             offset = reader.number(_I64)
             if version >= 5:
-                reader.number(_I64)
-            wanted.append(PartitionFetch(topic, partition, offset, reader.number(_I32)))
-    if version < 11:
-        return Fetch(wait_ms, bytes_min, bytes_max, wanted, "", bool(isolation))
-    for _ in range(reader.count()):  # partitions to drop from a session; there are no sessions
+                reader.number(_I64)  # where a replica's own log starts
+            size = max(0, reader.number(_I32))
+            wanted[topic, partition] = PartitionFetch(topic, partition, offset, size, epoch)
+    for _ in range(reader.count() if version >= 7 else 0):  # partitions to drop from a session
         reader.text()
         reader.take(4 * reader.count())
     return Fetch(
-        wait_ms, bytes_min, bytes_max, wanted, reader.text().decode(errors="replace"), bool(isolation)
+        wait_ms,
+        min(bytes_min, bytes_max),
+        bytes_max,
+        list(wanted.values()),
+        rack=reader.text().decode(errors="replace") if version >= 11 else "",
+        read_committed=isolation == 1,
+        is_replica=replica >= 0,
+        error="" if isolation in (0, 1) else "UNKNOWN_SERVER_ERROR",
     )
 
 
 class Fetched(NamedTuple):
     """What one partition answers. end: the next offset to be written. replica: where to fetch instead.
 
-    stable: the last stable offset. aborted: the producer and first offset of each aborted transaction in records.
+    stable: the last stable offset. aborted: the producer and first offset of each aborted transaction in records;
+    None unless the consumer reads committed records.
     """
 
     asked: PartitionFetch
@@ -181,28 +222,26 @@ class Fetched(NamedTuple):
     stable: int
     records: bytes
     replica: int = NO_REPLICA
-    aborted: Sequence[tuple[int, int]] = ()
+    aborted: Sequence[tuple[int, int]] | None = None
 
 
-def write_fetch(version: int, fetched: list[Fetched]) -> bytes:
-    """Return a Fetch response."""
+def write_fetch(version: int, fetched: list[Fetched], request_error: int = 0) -> bytes:
+    """Return a Fetch response. Partitions of a topic that follow each other are listed under one name."""
     parts = [_I32.pack(0)]
     if version >= 7:
-        parts.append(struct.pack(">hi", 0, 0))  # no error, no session
-    parts.append(_I32.pack(len(fetched)))
-    for asked, error, start, end, stable, records, replica, aborted in fetched:
-        parts.append(
-            _I16.pack(len(asked.topic))
-            + asked.topic
-            + struct.pack(">iihqq", 1, asked.partition, error, end, stable)
-        )
-        if version >= 5:
-            parts.append(_I64.pack(start))
-        parts.append(_I32.pack(len(aborted)))
-        for transaction in aborted:
-            parts.append(struct.pack(">qq", *transaction))
-        if version >= 11:
-            parts.append(_I32.pack(replica))
-        parts.append(_I32.pack(len(records)))
-        parts.append(records)
+        parts.append(struct.pack(">hi", request_error, 0))  # no session
+    topics = [(topic, list(group)) for topic, group in groupby(fetched, lambda one: one.asked.topic)]
+    parts.append(_I32.pack(len(topics)))
+    for topic, of_topic in topics:
+        parts += (_text(topic), _I32.pack(len(of_topic)))
+        for asked, error, start, end, stable, records, replica, aborted in of_topic:
+            parts.append(struct.pack(">ihqq", asked.partition, error, end, stable))
+            if version >= 5:
+                parts.append(_I64.pack(start))
+            parts.append(_I32.pack(-1 if aborted is None else len(aborted)))
+            for transaction in aborted or ():
+                parts.append(struct.pack(">qq", *transaction))
+            if version >= 11:
+                parts.append(_I32.pack(replica))
+            parts += (_I32.pack(len(records)), records)
     return b"".join(parts)

@@ -19,12 +19,14 @@ from typing import Final, cast
 from raftlog.errors import ProtocolError
 from raftlog.kafka import apis, produce_fetch
 from raftlog.kafka.backpressure import SMALL_BYTES
-from raftlog.kafka.broker import KafkaBroker, Results
+from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import CALLER, Caller
 from raftlog.kafka.errors import code
 from raftlog.kafka.fetches import PendingFetch
 from raftlog.kafka.login import Login
+from raftlog.kafka.pending_response import PendingResponse
 from raftlog.kafka.produce_run import read_run
+from raftlog.kafka.produces import ProduceStep
 from raftlog.kafka.schemas import refusal
 from raftlog.node.ready_loop import UNKNOWN
 from raftlog.security.listener import Listener, listen
@@ -53,21 +55,6 @@ _PRODUCES: Final = tuple(
 """How the Produce requests that are served begin."""
 
 
-class PendingResponse:
-    """A request that waits for its answer, or several that are answered together.
-
-    deadline: monotonic seconds, None without one. late: answers it once the deadline has passed.
-    """
-
-    __slots__ = ("answer", "deadline", "late", "requests")
-
-    def __init__(self, requests: int) -> None:
-        self.requests = requests
-        self.answer: bytes | None = None
-        self.deadline: float | None = None
-        self.late: Callable[[], None] | None = None
-
-
 class ClientConnection(asyncio.Protocol):
     """One client."""
 
@@ -83,7 +70,7 @@ class ClientConnection(asyncio.Protocol):
         self._turns = server.broker.node.turns
         self._current: PendingResponse | None = None
         """The request other than a Produce that is being answered."""
-        self._proposing: Iterator[None] | None = None
+        self._proposing: Iterator[ProduceStep] | None = None
         """What is left of a Produce of several batches. No later request is taken before."""
         self._arrives_until = 0.0
         self.host = ""
@@ -161,9 +148,13 @@ class ClientConnection(asyncio.Protocol):
         except MemoryError:
             self.out_of_memory()
 
-    def _propose(self, steps: Iterator[None]) -> bool:
+    def _propose(self, steps: Iterator[ProduceStep]) -> bool:
         """Propose batches while it is this client's turn; return whether all are proposed."""
-        for _ in steps:
+        for awaited in steps:
+            if awaited is not None:
+                self._hold()
+                awaited.add_done_callback(lambda _: self.look_again())
+                return False
             if self._turns.is_over():
                 self._give_way()
                 return False
@@ -229,7 +220,7 @@ class ClientConnection(asyncio.Protocol):
             versions = b"".join(struct.pack(">hhh", k, *a.versions) for k, a in sorted(apis.APIS.items()))
             body = struct.pack(">hi", code("UNSUPPORTED_VERSION"), len(apis.APIS)) + versions
             self.fill(self._slot(), head + body)
-        elif api is None or not low <= version <= high or (key == PRODUCE and version < 3):
+        elif api is None or not low <= version <= high:
             log.info("rejected an unsupported request: API key %d, version %d", key, version)
             self._begin(partial(refusal, key, version, request, at, self._turns), head, request[:at])
         elif key == PRODUCE:
@@ -237,13 +228,11 @@ class ClientConnection(asyncio.Protocol):
         elif key == FETCH:
             slot = self._current = self._slot()
             fetch = produce_fetch.read_fetch(version, request, at)
-            pending = PendingFetch(
-                self,
-                self.user,
-                fetch,
-                lambda fetched: self.fill(slot, head + produce_fetch.write_fetch(version, fetched)),
-            )
-            self._broker.fetches.fetch(pending)
+
+            def answer(fetched: list[produce_fetch.Fetched]) -> None:
+                self.fill(slot, head + produce_fetch.write_fetch(version, fetched, code(fetch.error)))
+
+            self._broker.fetches.fetch(PendingFetch(self, self.user, fetch, answer))
         elif api.handle is None:
             log.info(
                 "rejected a SASL request: the client has already logged in, or [security] is not configured"
@@ -266,34 +255,37 @@ class ClientConnection(asyncio.Protocol):
         return self._credentials is not None and not self._credentials.users.is_current(self.user)
 
     def _produce(self, version: int, head: bytes, request: bytes, at: int) -> None:
-        run = read_run(version, request, at)
+        run, produces = read_run(version, request, at), self._broker.produces
         room = _REQUESTS_MAX - self._unanswered
-        if run is None or (shard := self._broker.admit(self.user, run, self._buffer, room)) is None:
+        if run is None or (place := produces.admit(self.user, run, self._buffer, room)) is None:
             self._produce_many(version, head, request, at)  # which also says why a batch is refused
             return
-        slot = self._slot(len(run.requests))
+        slot, (shard, partition) = self._slot(len(run.requests)), place
 
         def answer(outcome: Outcome = UNKNOWN) -> None:
-            self._send(slot, run.responses(outcome))
+            self._send(slot, run.responses(outcome, partition.start))
 
-        slot.deadline, slot.late = time.monotonic() + self._bounded(run.timeout_ms), answer
-        shard.ready_loop.propose(self._broker.in_sequence(shard, run.first, run.command()), answer)
-
-    def _bounded(self, timeout_ms: int) -> float:
-        return min(max(timeout_ms, 1), self._broker.settings.produce_timeout_ms_max) / 1000
+        slot.deadline, slot.late = time.monotonic() + produces.timeout_s(run.timeout_ms), answer
+        shard.ready_loop.propose(produces.in_sequence(partition, run.first, run.command()), answer)
 
     def _produce_many(self, version: int, head: bytes, request: bytes, at: int) -> None:
-        produce = produce_fetch.read_produce(request, at)
+        produce, produces = produce_fetch.read_produce(request, at, version), self._broker.produces
         if produce.acks == 0:
-            self._proposing, _ = self._broker.produce(self.user, produce, lambda results, reasons: None)
+            self._proposing, _ = produces.produce(self.user, produce, self._close_on_error)
             return
         slot = self._slot()
-        slot.deadline = time.monotonic() + self._bounded(produce.timeout_ms)
+        slot.deadline = time.monotonic() + produces.timeout_s(produce.timeout_ms)
 
-        def done(results: Results, reasons: dict[int, str]) -> None:
-            self.fill(slot, head + produce_fetch.write_produce(version, results, reasons))
+        def done(results: list[produce_fetch.Produced]) -> None:
+            self.fill(slot, head + produce_fetch.write_produce(version, results))
 
-        self._proposing, slot.late = self._broker.produce(self.user, produce, done)
+        self._proposing, slot.late = produces.produce(self.user, produce, done)
+
+    def _close_on_error(self, results: list[produce_fetch.Produced]) -> None:
+        """A producer with acks=0 gets no response, so only a closed connection makes it look for the leader again."""
+        if any(result.error for result in results):
+            log.info("closing a client's connection: a Produce request with acks=0 failed")
+            self.close()
 
     def _begin(self, answer: Callable[[], Awaitable[bytes]], head: bytes, header: bytes) -> None:
         """Answer a request in a task. head: of the response. header: of the request."""

@@ -1,6 +1,6 @@
 """The records inside a batch: decompressing them, reading them, and making a batch of some of them.
 
-Producers' bytes are stored without a look inside, so nothing here trusts them.
+Most producers' bytes are stored without a look inside, so nothing here trusts them.
 Source: kafka.apache.org/documentation, "Record Batch" and "Record".
 """
 
@@ -17,7 +17,7 @@ import zstandard
 from crc32c import crc32c
 
 from raftlog.errors import ProtocolError
-from raftlog.store.record_batch import CONTROL, HEAD_BYTES, parse
+from raftlog.store.record_batch import APPEND_TIME, CODEC, CONTROL, HEAD_BYTES, ZSTD, parse
 
 UNPACKED_MAX: Final = 64 << 20
 """No more of a batch is unpacked: a few bytes may stand for gigabytes."""
@@ -31,8 +31,7 @@ _LENGTH_AT, _CRC_AT, _CHECKED_AT, _FLAGS_AT, _FIRST_TIME_AT, _MAX_TIME_AT, _COUN
     35,
     57,
 )
-_CODEC, _APPEND_TIME = 0x07, 0x08
-_NONE, _GZIP, _SNAPPY, _LZ4, _ZSTD = range(5)
+_NONE, _GZIP, _SNAPPY, _LZ4 = range(ZSTD)
 _XERIAL, _XERIAL_HEAD_BYTES = b"\x82SNAPPY\0", 16
 """Java's clients send snappy as blocks behind this header; librdkafka sends one bare block."""
 
@@ -49,12 +48,12 @@ class BatchRecord(NamedTuple):
 
 def is_packed(batch: bytes) -> bool:
     """Whether a batch's records are compressed."""
-    return bool(batch[_FLAGS_AT] & _CODEC)
+    return bool(batch[_FLAGS_AT] & CODEC)
 
 
 def unpacked(batch: bytes) -> bytes:
     """Return the bytes of a batch's records, UNPACKED_MAX at most. Raises ProtocolError."""
-    data, codec = batch[HEAD_BYTES:], batch[_FLAGS_AT] & _CODEC
+    data, codec = batch[HEAD_BYTES:], batch[_FLAGS_AT] & CODEC
     try:
         if codec == _GZIP:
             return zlib.decompressobj(31).decompress(data, UNPACKED_MAX)
@@ -62,7 +61,7 @@ def unpacked(batch: bytes) -> bytes:
             return _from_snappy(data)
         if codec == _LZ4:
             return bytes(cramjam.lz4.decompress(data, max_output_size=UNPACKED_MAX))
-        if codec == _ZSTD:
+        if codec == ZSTD:
             with zstandard.ZstdDecompressor().stream_reader(data) as reader:
                 return reader.read(UNPACKED_MAX)
     except (zlib.error, zstandard.ZstdError, cramjam.DecompressionError) as error:
@@ -100,22 +99,43 @@ def records_of(batch: bytes, data: bytes) -> Iterator[BatchRecord]:
         key_length, at = _varint(data, at)
         key = data[at : at + key_length] if key_length >= 0 else None
         value_length, at = _varint(data, at + max(0, key_length))
-        timestamp = head.max_timestamp if flags & _APPEND_TIME else first_ms + later_ms
+        timestamp = head.max_timestamp if flags & APPEND_TIME else first_ms + later_ms
         if not (at <= end <= len(data) and previous < delta <= head.last_delta and abs(timestamp) < 1 << 63):
             raise ProtocolError("a record does not fit its batch")
         yield BatchRecord(head.base_offset + delta, timestamp, key, value_length < 0, data[start:end])
         start, previous = end, delta
 
 
+def headers_of(record: BatchRecord) -> Iterator[bytes]:
+    """Yield the keys of a record's headers. Raises ProtocolError unless its fields fill it exactly."""
+    data = record.data
+    at = _varint(data, 0)[1] + 1
+    for _ in ("timestamp", "offset"):
+        at = _varint(data, at)[1]
+    for _ in ("key", "value"):
+        length, at = _varint(data, at)
+        at += max(0, length)
+    count, at = _varint(data, at)
+    for _ in range(count):
+        key_length, key_at = _varint(data, at)
+        if key_length < 0:
+            raise ProtocolError("a record has a header without a key")
+        length, at = _varint(data, key_at + key_length)
+        at += max(0, length)
+        yield data[key_at : key_at + key_length]
+    if count < 0 or at != len(data):
+        raise ProtocolError("a record's fields do not match its length")
+
+
 def with_only(batch: bytes, kept: Sequence[BatchRecord]) -> bytes:
     """Return a batch with only some of its records, maybe none. It still spans the same offsets."""
     head, data = bytearray(batch[:HEAD_BYTES]), b"".join(record.data for record in kept)
-    codec = head[_FLAGS_AT] & _CODEC if kept else _NONE
-    if codec == _ZSTD:
+    codec = head[_FLAGS_AT] & CODEC if kept else _NONE
+    if codec == ZSTD:
         data = zstandard.ZstdCompressor().compress(data)
     elif codec != _NONE:  # clients disagree on the framing of snappy and lz4; all read gzip
         codec, data = _GZIP, gzip.compress(data, compresslevel=1, mtime=0)
-    head[_FLAGS_AT] = head[_FLAGS_AT] & ~_CODEC | codec
+    head[_FLAGS_AT] = head[_FLAGS_AT] & ~CODEC | codec
     struct.pack_into(">i", head, _LENGTH_AT, HEAD_BYTES - 12 + len(data))
     if kept:  # an empty batch keeps its time, or retention would take it at once
         struct.pack_into(">q", head, _MAX_TIME_AT, max(record.timestamp for record in kept))

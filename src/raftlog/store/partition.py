@@ -46,6 +46,14 @@ class Compacted(NamedTuple):
     tombstones_at_ms: int = 0
 
 
+class BatchPlace(NamedTuple):
+    """Where a batch lies, and how many bytes it has."""
+
+    file: PartitionFile
+    at: int
+    size: int
+
+
 class Partition:
     """A partition's messages. folder: its own. start, end: the first offset kept and the next one to be given.
 
@@ -256,7 +264,7 @@ class Partition:
         self.flush()
         at = bisect_right(self._files, offset, key=lambda file: file.base) - 1
         file = self._files[at]
-        place = file.places[max(0, bisect_right(file.offsets, offset) - 1)]
+        place = file.place_before(offset)
         data = self._pread(file, max(bytes_max, _READ_BYTES) + INDEX_BYTES, place)
         first = 0
         while True:
@@ -271,6 +279,24 @@ class Partition:
             return self._pread(file, head.size, place + first)
         return _whole(data, first, max(bytes_max, head.size))
 
+    def place_of(self, offset: int) -> BatchPlace:
+        """Return the place of the batch that read() begins with; for the end, the place behind the last batch.
+
+        The partition must not be empty. Raises CorruptError. O(8 KiB).
+        """
+        if offset >= self.end:
+            return BatchPlace(self._files[-1], self._files[-1].length + len(self._buffer), 0)
+        self.flush()
+        file = self._files[bisect_right(self._files, offset, key=lambda file: file.base) - 1]
+        place = file.place_before(offset)
+        data, at = self._pread(file, INDEX_BYTES + record_batch.HEAD_BYTES, place), 0
+        while len(data) - at >= record_batch.HEAD_BYTES:
+            head = record_batch.parse(data, at)
+            if head.base_offset + head.last_delta >= offset:
+                return BatchPlace(file, place + at, head.size)
+            at += head.size
+        return BatchPlace(file, place + at, 0)  # compaction left a gap before the next entry of the index
+
     def _pread(self, file: PartitionFile, size: int, place: int) -> bytes:
         return file.read(self._open_files.descriptor(file.path), size, place)
 
@@ -278,22 +304,29 @@ class Partition:
         """Return the files that this process has not read or written as a whole."""
         return [file for file in self._files if file.unverified]
 
-    def end_of_epoch(self, epoch: int) -> int:
-        """Return the offset of the first batch of a later leader epoch, else the end. O(files + epochs)."""
-        later = (offset for file in self._files for one, offset in file.epochs.items() if one > epoch)
-        return max(self.start, next(later, self.end))
+    def epochs(self) -> list[tuple[int, int]]:
+        """Return each leader epoch that has records left, in order, with the first of them. O(files + epochs)."""
+        firsts: dict[int, int] = {}
+        for file in self._files:
+            for epoch, offset in file.epochs.items():
+                if offset <= self.start:
+                    firsts.clear()
+                firsts.setdefault(epoch, offset if firsts else self.start)
+        return list(firsts.items())
+
+    def stretches(self) -> list[Stretch]:
+        """Return what is not deleted of each file. O(files)."""
+        self.flush()
+        return [Stretch(file, file.place_before(self.start), file.length, self.start) for file in self._files]
 
     def around(self, asked_ms: int) -> Stretch | None:
         """Return where the first record is that is not older than asked_ms; None when there is none. O(files)."""
-        self.flush()
-        stretch = None
-        # What makes the first file look new enough may be deleted; then the record is in the second.
-        for file in reversed([file for file in self._files if file.newest >= asked_ms][:2]):
-            block = max(file.block_of(asked_ms), bisect_right(file.offsets, self.start) - 1)
-            is_there = file.offsets[file.block_of(asked_ms)] >= self.start and block + 1 < len(file.places)
-            end = file.places[block + 1] if is_there else file.length
-            stretch = Stretch(file, file.places[block], end, self.start, stretch)
-        return stretch
+        # What makes a file look new enough may be deleted; then the record is in a later one.
+        following = None
+        for stretch in reversed(self.stretches()):
+            if stretch.file.newest >= asked_ms:
+                following = stretch.since(asked_ms, following)
+        return following
 
     # --- recovery -----------------------------------------------------------------------------------------
 

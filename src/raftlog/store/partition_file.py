@@ -126,6 +126,10 @@ class PartitionFile:
             self.chunks.append(length << 32 | crc)
         self.length, self.crc = length, crc
 
+    def place_before(self, offset: int) -> int:
+        """Return the place of the last entry of the index that is not after an offset, else that of the first."""
+        return self.places[max(0, bisect_right(self.offsets, offset) - 1)]
+
     def block_of(self, at_ms: int) -> int:
         """Return the last entry of the index before which all records are older than at_ms."""
         return max(0, bisect_left(self.newest_before, at_ms) - 1)

@@ -35,7 +35,7 @@ class Producers:
         """Return None when the batch is to be appended, else its answer: an earlier offset, or an error."""
         known = self._last.get(batch.producer)
         if not known:
-            # It may have been forgotten, so any sequence will do (KIP-360); but see KafkaBroker.in_sequence().
+            # It may have been forgotten, so any sequence will do (KIP-360); but see ProduceService.in_sequence().
             return None
         for epoch, first, last, offset in known:
             if (epoch, first, last) == (batch.epoch, batch.sequence, batch.sequence + batch.records - 1):

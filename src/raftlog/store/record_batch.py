@@ -15,14 +15,19 @@ from raftlog.errors import ProtocolError
 
 HEAD: Final = struct.Struct(">qiibIhiqqqhii")
 HEAD_BYTES: Final = HEAD.size
+CODEC: Final = 0x07
+ZSTD: Final = 4
+"""The highest codec."""
+APPEND_TIME: Final = 0x08
 TRANSACTIONAL: Final = 0x10
 CONTROL: Final = 0x20
 PLACE: Final = struct.Struct(">qii")
 """How a batch begins: base offset, length, leader epoch."""
 INDEXED: Final = struct.Struct(">QIi5xhi8xq")
 """What an index needs: base offset, length, leader epoch, attributes, last offset delta, latest timestamp."""
-_CHECKED_FROM: Final = 21
-_MAGIC: Final = 2
+CHECKED_FROM: Final = 21
+MAGIC: Final = 2
+_MAX_TIME_AT: Final = 35
 _APPENDING: Final = struct.Struct(">8xI11xi8xqq10x")
 
 Appendable = tuple[memoryview, int, int, int]
@@ -56,8 +61,8 @@ def parse(data: bytes | bytearray | memoryview, at: int = 0) -> RecordBatch:
     base, length, term, magic, _, flags, last, _, newest, producer, epoch, sequence, count = HEAD.unpack_from(
         data, at
     )
-    if magic != _MAGIC:
-        raise ProtocolError(f"record batches with magic {magic} are not supported; expected magic {_MAGIC}")
+    if magic != MAGIC:
+        raise ProtocolError(f"record batches with magic {magic} are not supported; expected magic {MAGIC}")
     if length < HEAD_BYTES - 12 or not 0 <= count <= last + 1:  # compaction leaves empty batches
         raise ProtocolError("a record batch's header is inconsistent")
     return RecordBatch(base, length, count, last, newest, producer, epoch, sequence, term, flags)
@@ -72,16 +77,25 @@ def check(data: bytes | bytearray) -> RecordBatch:
         raise ProtocolError(
             f"a record batch declares {batch.size} bytes, but the request contains {len(data)}"
         )
-    crc = int.from_bytes(data[17:21], "big")
-    if crc32c(memoryview(data)[_CHECKED_FROM:]) != crc:
+    if not is_intact(data):
         raise ProtocolError("a record batch has the wrong checksum")
     return batch
 
 
+def is_intact(batch: bytes | bytearray) -> bool:
+    """Whether a batch has the right checksum."""
+    return crc32c(memoryview(batch)[CHECKED_FROM:]) == int.from_bytes(batch[CHECKED_FROM - 4 : CHECKED_FROM])
+
+
+def with_max_timestamp(batch: bytes, max_ms: int) -> bytes:
+    """Return the batch with another highest timestamp. It needs a new checksum then: see with_flags()."""
+    return b"".join((batch[:_MAX_TIME_AT], max_ms.to_bytes(8, signed=True), batch[_MAX_TIME_AT + 8 :]))
+
+
 def with_flags(batch: bytes, flags: int) -> bytes:
     """Return the batch with other attributes, and the checksum that it has then."""
-    checked = flags.to_bytes(2, "big", signed=True) + batch[_CHECKED_FROM + 2 :]
-    return b"".join((batch[: _CHECKED_FROM - 4], crc32c(checked).to_bytes(4, "big"), checked))
+    checked = flags.to_bytes(2, "big", signed=True) + batch[CHECKED_FROM + 2 :]
+    return b"".join((batch[: CHECKED_FROM - 4], crc32c(checked).to_bytes(4, "big"), checked))
 
 
 def split(data: memoryview) -> list[Appendable]:

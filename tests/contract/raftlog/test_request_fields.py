@@ -9,13 +9,23 @@ from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
-from kafka_fields import configs, connections, group_offsets, groups, messages, offsets, topics, transactions
+from kafka_fields import (
+    configs,
+    connections,
+    fetches,
+    group_offsets,
+    groups,
+    messages,
+    offsets,
+    topics,
+    transactions,
+)
 from kafka_fields.case import REQUESTS, FieldCase, KafkaSession, advertised_versions, fields_of
 
 from raftlog.kafka.apis import APIS
 from raftlog.testing.local_cluster import LocalCluster
 
-TABLES = (configs, connections, group_offsets, groups, messages, offsets, topics, transactions)
+TABLES = (configs, connections, fetches, group_offsets, groups, messages, offsets, topics, transactions)
 CASES = [case for table in TABLES for case in table.CASES]
 SETTINGS = "[groups]\ninitial_delay_ms = 0\nsession_timeout_ms_min = 100"
 

@@ -331,8 +331,8 @@ def test_what_is_denied_is_neither_done_nor_shown(cluster: LocalCluster) -> None
                     ask(app, api, **about(name, api, kind), count=2) for name in ("secret", "absent")
                 )
                 assert str(there).replace("secret", "absent") == str(absent)
-        app.sendall(request("produce", **about("secret") | {"acks": 0}))
         assert errors(ask(app, "produce", 7, **about("secret"))) == {"TOPIC_AUTHORIZATION_FAILED"}
+        assert is_hung_up_on(app, request("produce", **about("secret") | {"acks": 0}))
         assert leader.status()["last_index"] == before
 
 
