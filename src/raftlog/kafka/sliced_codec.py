@@ -51,7 +51,7 @@ def _layout(kind: Any) -> list[FieldLayout]:
         if "tag" not in field.metadata:
             lists = [get_args(hint) for hint in (hints[field.name], *get_args(hints[field.name]))]
             element = next((inner[0] for inner in lists if Ellipsis in inner), None)
-            read = get_field_reader(kind, field, False, False)
+            read: Callable[..., Any] = get_field_reader(kind, field, False, False)
             if field.metadata.get("kafka_type") == "timedelta_i64":
                 read = _read_duration
             write = get_field_writer(field, kind.__flexible__, False, False)
