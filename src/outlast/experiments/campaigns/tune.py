@@ -193,7 +193,10 @@ class Tuner:
         async with self._free:
             report = await judged(self._executor, ["drill", str(file), "--seed", str(seed)])
         if report is None:
-            raise ClusterError("this machine was too busy to measure the timeouts reliably", hint="--jobs 1")
+            raise ClusterError(
+                "this machine was too busy to measure the timeouts reliably",
+                hint="stop other programs, or pass --jobs 1",
+            )
         checks: dict[str, Any] = {check["name"]: check for check in report["checks"]}
         for name, verdicts in (("fault_effects", ("pass",)), ("leader_changes", ("pass", "fail"))):
             if name not in checks or checks[name]["verdict"] not in verdicts:
