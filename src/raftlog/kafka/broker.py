@@ -78,9 +78,11 @@ class KafkaBroker:
     def offline(self) -> tuple[int, ...]:
         """Return the members with which this node has no connection either way; never one it takes for a leader.
 
-        A node that has not joined knows nothing of the others, and names itself: clients should ask them.
+        A node that has not joined knows nothing of the others, and names itself: clients should ask them. So does a
+        node that is shutting down: it closes its links, and must not leave a client with no broker but itself.
         """
-        if not self.has_joined:
+        is_leaving = self.node.stopped.is_set() and not any(shard.core.leads for shard in self.node.shards)
+        if is_leaving or not self.has_joined:
             return (self._core.id,)
         heard = {*self.node.peers.hellos(), *(shard.core.leader for shard in self.node.shards)}
         return tuple(
