@@ -17,6 +17,12 @@ from raftlog.kafka import schemas
 from raftlog.kafka.apis import APIS
 
 KEYS = {api.name: key for key, api in APIS.items()}
+VALID = {
+    "api_versions": {"client_software_name": "test", "client_software_version": "1"},
+    "create_partitions": {"assignments": None},
+    "create_topics": {"num_partitions": -1, "replication_factor": -1, "assignments": ()},
+}
+"""Defaults for the fields whose emptiest value is an error."""
 
 
 def build(kind: Any, values: dict[str, Any]) -> Any:
@@ -56,7 +62,7 @@ def request(api: str, version: int | None = None, /, **values: Any) -> bytes:
     """Return a request's frame, by default in the highest version that is served."""
     key = KEYS[api]
     kind = load_request_schema(key, APIS[key].versions[1] if version is None else version)
-    body = b"\0" * kind.__flexible__ + schemas.packed(build(kind, values))
+    body = b"\0" * kind.__flexible__ + schemas.packed(build(kind, VALID.get(api, {}) | values))
     return struct.pack(">ihhih", 10 + len(body), key, kind.__version__, 1, 0) + body
 
 

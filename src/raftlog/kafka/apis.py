@@ -6,6 +6,7 @@ Which clients are satisfied: docs/systems/raftlog.md.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable
 from types import ModuleType
 from typing import Any, Final, NamedTuple
@@ -14,6 +15,7 @@ from raftlog.kafka import (
     coordinator_requests,
     group_admin_requests,
     group_requests,
+    login,
     metadata_requests,
     offset_requests,
     topic_requests,
@@ -24,6 +26,9 @@ from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make, schema
 from raftlog.kafka.sliced_codec import SlicedReader, packed_in_turns
+
+_SOFTWARE: Final = re.compile(r"[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?")
+"""A client's software name or version (KIP-511)."""
 
 
 class Api(NamedTuple):
@@ -51,8 +56,18 @@ async def answer(broker: KafkaBroker, api: Api, version: int, data: bytes, at: i
     return head + await packed_in_turns(await api.handle(broker, request, types), turns)
 
 
-async def api_versions(_broker: KafkaBroker, _request: Any, types: ModuleType) -> Any:
+async def api_versions(_broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Say which requests are understood, in which versions."""
+    software = (
+        (request.client_software_name, request.client_software_version) if request.__version__ >= 3 else ()
+    )
+    if not all(map(_SOFTWARE.fullmatch, software)):
+        return make(
+            types.ApiVersionsResponse,
+            error_code=code("INVALID_REQUEST"),
+            api_keys=(),
+            throttle_time=NO_THROTTLE,
+        )
     return make(
         types.ApiVersionsResponse,
         error_code=code(""),
@@ -78,7 +93,7 @@ APIS: Final[dict[int, Api]] = {
     14: Api("sync_group", (0, 3), group_requests.sync_group),
     15: Api("describe_groups", (0, 4), group_admin_requests.describe_groups),
     16: Api("list_groups", (0, 4), group_admin_requests.list_groups),
-    17: Api("sasl_handshake", (0, 1), None),
+    17: Api("sasl_handshake", (0, 1), login.late_handshake),
     18: Api("api_versions", (0, 3), api_versions),
     19: Api("create_topics", (2, 4), topic_requests.create_topics),
     20: Api("delete_topics", (1, 3), topic_requests.delete_topics),
@@ -91,7 +106,7 @@ APIS: Final[dict[int, Api]] = {
     28: Api("txn_offset_commit", (0, 3), transaction_requests.txn_offset_commit),
     32: Api("describe_configs", (1, 3), topic_settings.describe_configs),
     33: Api("alter_configs", (0, 1), topic_settings.alter_configs),
-    36: Api("sasl_authenticate", (0, 1), None),
+    36: Api("sasl_authenticate", (0, 1), login.late_authenticate),
     37: Api("create_partitions", (0, 1), topic_requests.create_partitions),
     42: Api("delete_groups", (0, 1), group_admin_requests.delete_groups),
     44: Api("incremental_alter_configs", (0, 0), topic_settings.incremental_alter_configs),

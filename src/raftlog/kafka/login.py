@@ -26,6 +26,26 @@ _OLD_CLIENT: Final = (
 )
 
 
+def _illegal_handshake(types: ModuleType) -> Any:
+    return make(types.SaslHandshakeResponse, error_code=code("ILLEGAL_SASL_STATE"), mechanisms=())
+
+
+async def late_handshake(_broker: object, _request: Any, types: ModuleType) -> Any:
+    """Refuse a SaslHandshake on a connection that has logged in, or that needs no login."""
+    return _illegal_handshake(types)
+
+
+async def late_authenticate(_broker: object, _request: Any, types: ModuleType) -> Any:
+    """Refuse a SaslAuthenticate on a connection that has logged in, or that needs no login."""
+    return make(
+        types.SaslAuthenticateResponse,
+        error_code=code("ILLEGAL_SASL_STATE"),
+        error_message="this connection has already logged in, or this node has no [security] section",
+        auth_bytes=b"",
+        session_lifetime=timedelta(0),
+    )
+
+
 class Login:
     """One exchange. user: who it is, once that is proved. failure: why it has failed, with nothing that the client
     sent in it. claimed: who it says it is; a user who is not listed has no name."""
@@ -41,6 +61,9 @@ class Login:
     def answer(self, key: int, version: int, data: bytes, at: int) -> bytes:
         """Return the response to the request in data from at on. Raises ProtocolError for one that is out of turn."""
         expected = SASL_AUTHENTICATE if self._mechanism else SASL_HANDSHAKE
+        if self._mechanism and not self.failure and key == SASL_HANDSHAKE and version in (0, 1):
+            self.failure = "ILLEGAL_SASL_STATE"
+            return packed(_illegal_handshake(schema("sasl_handshake", version).types))
         if self.failure or key != expected or version not in (0, 1):
             raise ProtocolError(f"received API key {key} before authentication; the client must use SASL_SSL")
         kind, types, _ = schema("sasl_authenticate" if self._mechanism else "sasl_handshake", version)

@@ -2,42 +2,59 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Collection, Iterable
 from types import ModuleType
-from typing import Any
+from typing import Any, Final
 
 from raftlog.config import split_address
 from raftlog.core.types import NOBODY
 from raftlog.errors import ProtocolError
+from raftlog.kafka.admin_requests import election_wait_s
 from raftlog.kafka.broker import KafkaBroker
-from raftlog.kafka.caller import topic_denied
+from raftlog.kafka.caller import CALLER, topic_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
+from raftlog.kafka.topic_checks import INTERNAL_TOPICS, TopicRoom, reserved
+from raftlog.node.catalog import comes_true
+from raftlog.node.shard import Shard
+from raftlog.security.users import Operation
 from raftlog.store.state_machine import valid_topic
+
+_NOT_ASKED: Final = -(1 << 31)
+_TOPIC_OPERATIONS: Final[dict[Operation, tuple[int, ...]]] = {
+    "read": (3,),
+    "write": (4,),
+    "create": (5,),
+    "delete": (6,),
+    "alter": (7, 11),
+    "describe": (8, 10),
+}
+"""Kafka's numbers for what each permission allows. 10 and 11 are DescribeConfigs and AlterConfigs."""
+_CLUSTER_ACTION, _IDEMPOTENT_WRITE = 9, 12
+_CATCH_UP_S: Final = 0.5
+_RETRY_S: Final = 0.5
 
 
 async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say which brokers are up, who leads, and which topics exist; make a topic that is asked for, where allowed.
+    """Return the live brokers, the leaders and the topics. Create a topic that is asked for, where that is allowed.
 
     Raises ProtocolError, which closes the connection, if all topics are asked of a node that has not joined: that
     answer has no place for an error, and an empty list would take their topics from clients.
     """
-    wanted = request.topics
-    if wanted is None and not broker.has_joined:
-        raise ProtocolError("cannot list all topics: this node has not joined its cluster yet")
-    names = (
-        [name for name in sorted(broker.machine.topics) if not topic_denied("describe", name.decode())]
-        if wanted is None
-        else dict.fromkeys(topic.name.encode() for topic in wanted if topic.name is not None)
-    )
-    auto_create = broker.auto_create_topics and getattr(request, "allow_auto_topic_creation", True)
-    has_room = broker.machine.has_room_for(broker.default_partitions)
+    if request.topics is None:
+        if not broker.has_joined:
+            raise ProtocolError("cannot list all topics: this node has not joined its cluster yet")
+        names = [
+            name for name in sorted(broker.machine.topics) if not topic_denied("describe", name.decode())
+        ]
+        errors = {}
+    else:
+        names = list(dict.fromkeys(topic.name.encode() for topic in request.topics))
+        auto_create = broker.auto_create_topics and getattr(request, "allow_auto_topic_creation", True)
+        errors = await _find(broker, names, auto_create=auto_create)
     racks, offline = broker.racks(), broker.offline()
-    topics = []
-    async for name in broker.node.turns.each(names):
-        may_create = auto_create and not topic_denied("create", name.decode())
-        if name not in broker.machine.topics and may_create and valid_topic(name) and has_room:
-            broker.forward(broker.node.catalog.creation(name, broker.default_partitions, {}))
-        topics.append(_describe_topic(broker, name, may_create, types))
+    with_operations = getattr(request, "include_topic_authorized_operations", False)
     return make(
         types.MetadataResponse,
         throttle_time=NO_THROTTLE,
@@ -51,27 +68,111 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
         ),
         cluster_id=broker.cluster,
         controller_id=broker.leader or -1,
-        topics=tuple(topics),
+        topics=(
+            _describe_topic(broker, name, errors.get(name, ""), types, with_operations=with_operations)
+            for name in names
+        ),
+        cluster_authorized_operations=_cluster_operations()
+        if getattr(request, "include_cluster_authorized_operations", False)
+        else _NOT_ASKED,
     )
 
 
-def _describe_topic(broker: KafkaBroker, name: bytes, may_create: bool, types: ModuleType) -> Any:
-    topic = broker.machine.topics.get(name)
-    denied = topic_denied("describe", name.decode())
-    if denied or topic is None:
-        reason = "UNKNOWN_TOPIC_OR_PARTITION"
-        if not valid_topic(name):
-            reason = "INVALID_TOPIC_EXCEPTION"
-        elif may_create or not (broker.has_joined and broker.leader):
-            reason = "LEADER_NOT_AVAILABLE"  # it is being made, or this node cannot know; clients ask again
-        return make(
-            types.MetadataResponseTopic,
-            error_code=code(denied or reason),
-            name=name.decode(errors="replace"),
-            is_internal=False,
-            partitions=(),
+async def _find(broker: KafkaBroker, names: Iterable[bytes], *, auto_create: bool) -> dict[bytes, str]:
+    """Create the missing topics if that is allowed, and return the errors that are not just a missing topic."""
+    errors, missing, turns = {}, [], broker.node.turns
+    async for name in turns.each(names):
+        if denied := topic_denied("describe", name.decode()):
+            errors[name] = denied
+        elif name not in broker.machine.topics:
+            missing.append(name)
+    if missing and broker.leader and not broker.leads:
+        await broker.read(_CATCH_UP_S)  # a topic may just have been created through another node
+    room, new = TopicRoom(broker.machine), []
+    async for name in turns.each(missing):
+        if name in broker.machine.topics or reserved(name):
+            continue
+        if auto_create and (denied := topic_denied("create", name.decode())):
+            errors[name] = denied
+        elif not valid_topic(name):
+            errors[name] = "INVALID_TOPIC_EXCEPTION"
+        elif auto_create and (error := room.name_error(name) or room.claim(name, broker.default_partitions)):
+            errors[name] = error.name
+        elif auto_create:
+            new.append(name)
+    if new and broker.has_joined:
+        await _create(broker, new)
+    return errors | {name: "LEADER_NOT_AVAILABLE" for name in new if name not in broker.machine.topics}
+
+
+async def _create(broker: KafkaBroker, names: Collection[bytes]) -> None:
+    """Create topics and wait for them, through an election if there is one.
+
+    Kafka answers at once with an error that means "ask again". But kafka-python lets either of Kafka's two codes escape
+    to the application while it looks for a coordinator, and kafkajs does not retry one of them.
+    """
+    catalog, deadline = broker.node.catalog, time.monotonic() + election_wait_s(broker)
+    missing = set(names)
+
+    def all_exist() -> bool:
+        missing.difference_update(broker.machine.topics)
+        return not missing
+
+    while not all_exist() and time.monotonic() < deadline:
+        if not await catalog.catch_up(deadline - time.monotonic()) or all_exist():
+            break
+        async for name in broker.node.turns.each(sorted(missing)):
+            broker.forward(catalog.creation(name, broker.default_partitions, {}))
+        await comes_true(all_exist, _RETRY_S)
+    await catalog.settle(min(_RETRY_S, deadline - time.monotonic()))
+
+
+def _bits(operations: Iterable[int]) -> int:
+    return sum(1 << operation for operation in operations)
+
+
+def _topic_operations(name: bytes) -> int:
+    acl = CALLER.get().user.topics
+    return sum(
+        _bits(numbers) for operation, numbers in _TOPIC_OPERATIONS.items() if acl.allows(operation, name)
+    )
+
+
+def _cluster_operations() -> int:
+    user = CALLER.get().user
+    if not user.cluster.allows("describe"):
+        return 0
+    return (
+        _bits(_TOPIC_OPERATIONS["describe"])
+        + _bits((*_TOPIC_OPERATIONS["alter"], _CLUSTER_ACTION)) * user.cluster.allows("alter")
+        + _bits(_TOPIC_OPERATIONS["create"]) * user.topics.allows("create")  # a topic of any name
+        + _bits((_IDEMPOTENT_WRITE,)) * any(user.topics.allowed["write"])
+    )
+
+
+def _in_sync(shard: Shard, offline: Collection[int]) -> tuple[int, ...]:
+    """Return the in-sync replicas. Only the leader knows their progress; a follower goes by its connections."""
+    core = shard.core
+    nodes: Iterable[int] = core.membership.voters
+    if core.leads:
+        # in_sync() forgets every follower for a moment after each quorum check.
+        complete = (
+            node for node, member in core.progress().items() if member.match >= shard.ready_loop.applied
         )
-    replicas, offline = tuple(broker.brokers()), broker.offline()
+        nodes = {*shard.in_sync(), *complete}
+    return tuple(node for node in sorted(nodes) if node not in offline)
+
+
+def _describe_topic(
+    broker: KafkaBroker, name: bytes, error: str, types: ModuleType, *, with_operations: bool
+) -> Any:
+    topic = None if error else broker.machine.topics.get(name)
+    if topic is None and not error:
+        # A node without a leader cannot know that the topic does not exist. Clients ask again.
+        error = (
+            "UNKNOWN_TOPIC_OR_PARTITION" if broker.has_joined and broker.leader else "LEADER_NOT_AVAILABLE"
+        )
+    replicas, offline = (tuple(broker.brokers()), broker.offline()) if topic else ((), ())
 
     def describe(number: int) -> Any:
         shard = broker.node.shard_of(name, number)
@@ -83,14 +184,18 @@ def _describe_topic(broker: KafkaBroker, name: bytes, may_create: bool, types: M
             leader_id=leader or -1,
             leader_epoch=shard.core.term if leader else -1,
             replica_nodes=replicas,
-            isr_nodes=tuple(shard.in_sync()),
+            isr_nodes=_in_sync(shard, offline),
             offline_replicas=offline,
         )
 
+    is_authorized = error != "TOPIC_AUTHORIZATION_FAILED"
     return make(
         types.MetadataResponseTopic,
-        error_code=code(""),
+        error_code=code(error),
         name=name.decode(),
-        is_internal=False,
-        partitions=map(describe, range(topic.count)),
+        is_internal=topic is None and is_authorized and name in INTERNAL_TOPICS,
+        partitions=map(describe, range(topic.count if topic else 0)),
+        topic_authorized_operations=_topic_operations(name)
+        if with_operations and is_authorized
+        else _NOT_ASKED,
     )

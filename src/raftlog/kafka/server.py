@@ -233,11 +233,6 @@ class ClientConnection(asyncio.Protocol):
                 self.fill(slot, head + produce_fetch.write_fetch(version, fetched, code(fetch.error)))
 
             self._broker.fetches.fetch(PendingFetch(self, self.user, fetch, answer))
-        elif api.handle is None:
-            log.info(
-                "rejected a SASL request: the client has already logged in, or [security] is not configured"
-            )
-            self._begin(partial(refusal, key, version, request, at, self._turns), head, request[:at])
         else:
             self._begin(partial(apis.answer, self._broker, api, version, request, at), head, request[:at])
 

@@ -1,125 +1,151 @@
-"""Requests that create, grow and delete topics, or delete their records."""
+"""Requests that create, grow and delete topics, or delete their records. Errors take precedence as in Kafka."""
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from types import ModuleType
-from typing import Any
+from typing import Any, Final
 
-from raftlog.kafka import topic_settings
+from raftlog.kafka import topic_checks, topic_settings
+from raftlog.kafka.admin_requests import (
+    NO_ERROR,
+    NO_TOPIC,
+    AdminError,
+    AdminRequest,
+    repeated,
+    topic_forbidden,
+)
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import topic_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
-from raftlog.node.shard import Shard
+from raftlog.kafka.topic_checks import TopicRoom
+from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN
 from raftlog.store import commands
 from raftlog.store.commands import Outcome
-from raftlog.store.state_machine import valid_topic
 from raftlog.store.versions import Version
 
 log = logging.getLogger("raftlog")
 
+_REPEATED: Final = AdminError("INVALID_REQUEST", "the request names this topic more than once")
 
-async def _settled(broker: KafkaBroker, reasons: list[str]) -> list[str]:
-    """Return the errors of changes to topics, once every shard has those that shard 0 has made."""
-    late = "" if all(reasons) else await broker.node.catalog.settle()
-    return [reason or late for reason in reasons]
+
+async def _each_topic(
+    admin: AdminRequest,
+    asked: Sequence[tuple[str, Any]],
+    handle: Callable[[Any], Awaitable[AdminError]],
+    kind: type,
+) -> Any:
+    """Handle what is asked for each name, unless the name is repeated. Return one result of a kind for each name."""
+    twice = repeated(name for name, _ in asked)
+    errors: Mapping[str, AdminError] = {
+        name: _REPEATED if name in twice else await handle(part)
+        async for name, part in admin.broker.node.turns.each(asked)
+    }
+    return (
+        make(kind, name=name, error_code=code(error.name), error_message=error.message)
+        for name, error in (await admin.settled(errors)).items()
+    )
 
 
 async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Make topics; only the controller that metadata names does."""
-    catalog, reasons, messages = broker.node.catalog, [], []
-    unsettled = await catalog.settle() if broker.leads else ""
-    async for topic in broker.node.turns.each(request.topics):
-        reason = "NOT_CONTROLLER"
-        settings, message = topic_settings.requested(broker, topic.configs)
-        if denied := topic_denied("create", topic.name):
-            reason, message = denied, ""
-        elif message:
-            reason = "INVALID_CONFIG"
-        elif broker.leads:
-            wanted = topic.num_partitions if topic.num_partitions > 0 else broker.default_partitions
-            name = topic.name.encode()
-            reason = "INVALID_TOPIC_EXCEPTION" if not valid_topic(name) else unsettled
-            if not broker.machine.has_room_for(wanted):
-                reason = "INVALID_PARTITIONS"
-            if name in broker.machine.topics:
-                reason = "TOPIC_ALREADY_EXISTS"
-            if not reason and not getattr(request, "validate_only", False):
-                reason = (await broker.propose(catalog.creation(name, wanted, settings), 10.0)).error
-        reasons.append(reason)
-        messages.append(message)
-    results = tuple(
-        make(
-            types.CreatableTopicResult,
-            name=topic.name,
-            error_code=code(reason),
-            error_message=message or reason or None,
-        )
-        for topic, reason, message in zip(
-            request.topics, await _settled(broker, reasons), messages, strict=True
-        )
-    )
+    """Create topics."""
+    admin = AdminRequest(broker, request.timeout)
+    create = partial(_create_topic, admin, TopicRoom(broker.machine), validate_only=request.validate_only)
+    asked = [(topic.name, topic) for topic in request.topics]
+    results = await _each_topic(admin, asked, create, types.CreatableTopicResult)
     return make(types.CreateTopicsResponse, throttle_time=NO_THROTTLE, topics=results)
+
+
+async def _create_topic(
+    admin: AdminRequest, room: TopicRoom, topic: Any, *, validate_only: bool
+) -> AdminError:
+    broker, name = admin.broker, topic.name.encode()
+    if error := (
+        topic_checks.reserved(name)
+        or topic_forbidden("create", topic.name)
+        or await admin.catch_up()
+        or room.name_error(name)
+    ):
+        return error
+    settings, refusal = topic_settings.requested(broker, topic.configs)
+    if refusal:
+        return AdminError("INVALID_CONFIG", refusal)
+    count = len(topic.assignments) or topic.num_partitions
+    if count == topic_checks.DEFAULT:
+        count = broker.default_partitions
+    if error := topic_checks.layout_error(topic, broker.brokers(), broker.offline()) or room.claim(
+        name, count
+    ):
+        return error
+    return (
+        NO_ERROR if validate_only else await admin.commit(broker.node.catalog.creation(name, count, settings))
+    )
 
 
 async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Give topics more partitions; what they hold stays where it is."""
-    reasons = []
-    async for topic in broker.node.turns.each(request.topics):
-        reason = "" if broker.leads else "NOT_CONTROLLER"
-        known = broker.machine.topics.get(topic.name.encode())
-        if not broker.machine.has_room_for(topic.count - (known.count if known else 0)):
-            reason = "INVALID_PARTITIONS"
-        reason = topic_denied("alter", topic.name) or reason
-        if not reason and not request.validate_only:
-            reason = (await broker.propose(commands.grow_topic(topic.name.encode(), topic.count), 10.0)).error
-        reasons.append(reason)
-    results = tuple(
-        make(
-            types.CreatePartitionsTopicResult,
-            name=topic.name,
-            error_code=code(reason),
-            error_message=reason or None,
-        )
-        for topic, reason in zip(request.topics, await _settled(broker, reasons), strict=True)
-    )
+    admin = AdminRequest(broker, request.timeout)
+    grow = partial(_grow_topic, admin, TopicRoom(broker.machine), validate_only=request.validate_only)
+    asked = [(topic.name, topic) for topic in request.topics]
+    results = await _each_topic(admin, asked, grow, types.CreatePartitionsTopicResult)
     return make(types.CreatePartitionsResponse, throttle_time=NO_THROTTLE, results=results)
 
 
-async def _delete(broker: KafkaBroker, shard: Shard, name: str, command: bytes) -> Outcome:
-    if denied := topic_denied("delete", name):
-        return Outcome(denied)
+async def _grow_topic(admin: AdminRequest, room: TopicRoom, topic: Any, *, validate_only: bool) -> AdminError:
+    broker, name = admin.broker, topic.name.encode()
+    if error := topic_forbidden("alter", topic.name) or await admin.catch_up():
+        return error
+    known = broker.machine.topics.get(name)
+    if known is None:
+        return NO_TOPIC
+    error = topic_checks.growth_error(topic, known.count, broker.brokers(), broker.offline())
+    if error := error or room.claim(name, topic.count):
+        return error
+    return NO_ERROR if validate_only else await admin.commit(commands.grow_topic(name, topic.count))
+
+
+def _deletion_unsupported(broker: KafkaBroker) -> AdminError | None:
     if refusal := broker.node.version.refusal(Version.DELETION):
         log.warning("a deletion was refused: %s", refusal)
-        return Outcome("UNSUPPORTED_VERSION")
-    return await shard.ready_loop.commit(command)
+        return AdminError("UNSUPPORTED_VERSION", refusal)
+    return None
 
 
 async def delete_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Delete topics; only the controller does."""
-    reasons = [
-        (await _delete(broker, broker.node.controller, name, commands.delete_topic(name.encode()))).error
-        if broker.leads
-        else "NOT_CONTROLLER"
-        async for name in broker.node.turns.each(request.topic_names)
-    ]
-    results = tuple(
-        make(types.DeletableTopicResult, name=name, error_code=code(reason))
-        for name, reason in zip(request.topic_names, await _settled(broker, reasons), strict=True)
-    )
+    """Delete topics."""
+    admin = AdminRequest(broker, request.timeout)
+    asked = [(name, name) for name in request.topic_names]
+    results = await _each_topic(admin, asked, partial(_delete_topic, admin), types.DeletableTopicResult)
     return make(types.DeleteTopicsResponse, throttle_time=NO_THROTTLE, responses=results)
 
 
+async def _delete_topic(admin: AdminRequest, name: str) -> AdminError:
+    if error := topic_forbidden("describe", name) or await admin.catch_up():
+        return error
+    if name.encode() not in admin.broker.machine.topics:
+        return NO_TOPIC
+    return (
+        topic_forbidden("delete", name)
+        or _deletion_unsupported(admin.broker)
+        or await admin.commit(commands.delete_topic(name.encode()))
+    )
+
+
 async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Delete the records of partitions before an offset."""
+    """Delete the records of partitions before an offset. If a partition is named twice, the last offset counts."""
+    admin, turns = AdminRequest(broker, request.timeout), broker.node.turns
+    offsets: dict[str, dict[int, int]] = {}
+    async for topic in turns.each(request.topics):
+        for asked in topic.partitions:
+            offsets.setdefault(topic.name, {})[asked.partition_index] = asked.offset
     topics = []
-    for topic in request.topics:
+    for name, partitions in offsets.items():
         results = []
-        async for asked in broker.node.turns.each(topic.partitions):
-            name, number = topic.name.encode(), asked.partition_index
-            command = commands.delete_records(name, number, asked.offset)
-            error, start = await _delete(broker, broker.node.shard_of(name, number), topic.name, command)
+        async for number, offset in turns.each(partitions.items()):
+            error, start = await _delete_records(admin, name, number, offset)
             result = make(
                 types.DeleteRecordsPartitionResult,
                 partition_index=number,
@@ -127,5 +153,23 @@ async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -
                 error_code=code(error),
             )
             results.append(result)
-        topics.append(make(types.DeleteRecordsTopicResult, name=topic.name, partitions=tuple(results)))
+        topics.append(make(types.DeleteRecordsTopicResult, name=name, partitions=tuple(results)))
     return make(types.DeleteRecordsResponse, throttle_time=NO_THROTTLE, topics=tuple(topics))
+
+
+async def _delete_records(admin: AdminRequest, topic: str, number: int, offset: int) -> Outcome:
+    broker, name = admin.broker, topic.encode()
+    if denied := topic_denied("delete", topic):
+        return Outcome(denied)
+    shard = broker.node.shard_of(name, number)
+    if not shard.machine.lists(name, number):
+        return Outcome(NO_TOPIC.name)
+    if not shard.core.leads:
+        return NOT_LEADER
+    if not shard.machine.topics[name].has_policy("delete"):
+        return Outcome("POLICY_VIOLATION")
+    if error := _deletion_unsupported(broker):
+        return Outcome(error.name)
+    if not admin.left_s:
+        return UNKNOWN
+    return await shard.ready_loop.commit(commands.delete_records(name, number, offset), admin.left_s)

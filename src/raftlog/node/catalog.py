@@ -11,12 +11,17 @@ removed those deleted before: a message for a new topic never reaches an old one
 from __future__ import annotations
 
 import asyncio
+import secrets
+import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, ask
 from raftlog.node.shard import Shard
 from raftlog.placement import CONTROLLER
 from raftlog.store import commands
+from raftlog.store.commands import Outcome
+from raftlog.store.versions import Version
 
 _POLL_S: Final = 0.01
 
@@ -35,6 +40,7 @@ class Catalog:
 
     def __init__(self, shards: Sequence[Shard]) -> None:
         self._source, self._copies = shards[CONTROLLER].machine, shards[CONTROLLER + 1 :]
+        self._controller = shards[CONTROLLER]
         self._proposing: set[Shard] = set()
 
     def tick(self) -> None:
@@ -59,6 +65,37 @@ class Catalog:
             return commands.create_topic(name, partitions, settings)
         settled = min(shard.machine.catalog_version for shard in self._copies)
         return commands.create_sharded_topic(name, partitions, settings, settled)
+
+    async def catch_up(self, timeout_s: float) -> bool:
+        """Wait until shard 0 has applied all that is committed, through an election if necessary. False: timed out."""
+        deadline = time.monotonic() + timeout_s
+        while (await ask(self._controller.ready_loop.read, deadline - time.monotonic())).error:
+            if time.monotonic() >= deadline:
+                return False
+            await asyncio.sleep(_POLL_S)
+        return True
+
+    async def change(self, command: bytes, timeout_s: float) -> Outcome:
+        """Commit a command about a topic. A follower forwards it, and learns the outcome by applying it."""
+        core, ready_loop = self._controller.core, self._controller.ready_loop
+        if core.leads:
+            return await ready_loop.commit(command, timeout_s)
+        if not core.leader or not ready_loop.version.allows(Version.DELETION):
+            return NOT_LEADER
+        command = commands.made_unique(command, secrets.randbits(64))
+        deadline, term, outcomes = time.monotonic() + timeout_s, core.term, self._source.awaited
+        outcomes[command] = None
+        try:
+            ready_loop.forward(command)
+            while outcomes[command] is None and time.monotonic() < deadline:
+                await asyncio.sleep(_POLL_S)
+                is_last_chance = core.term != term  # the new leader has the command, or it is probably lost
+                await self.catch_up(deadline - time.monotonic())
+                if is_last_chance:
+                    break
+            return outcomes[command] or UNKNOWN
+        finally:
+            del outcomes[command]
 
     async def settle(self, timeout_s: float = 10.0) -> str:
         """Wait until every shard has the changes that shard 0 has applied here; return the error, "" for none."""

@@ -138,6 +138,16 @@ def expire_records(now_ms: int) -> bytes:
     return _about_topic(CommandCode.EXPIRE_RECORDS, b"", 0, now_ms)
 
 
+def made_unique(command: bytes, number: int) -> bytes:
+    """Return one of the commands above with the same effect, but with bytes that only this number gives it.
+
+    The number follows the JSON argument in binary, as spaces and tabs, which every version skips.
+    """
+    _, length, _ = _TOPIC.unpack_from(command)
+    argument = b"" if len(command) > _TOPIC.size + length else b"null"
+    return command + argument + f"{number:b}".replace("0", " ").replace("1", "\t").encode()
+
+
 def read_topic(data: bytes) -> tuple[bytes, int, Any]:
     """Return topic, number and further argument of one of the commands above. Raises ValueError."""
     _, length, number = _TOPIC.unpack_from(data)

@@ -64,6 +64,8 @@ class StateMachine:
         self._touched: set[Partition] = set()
         self.deleted = deque[bytes](maxlen=TOPICS_MAX)
         """The last topics that this process saw deleted. Members differ in it, so no command may read it."""
+        self.awaited: dict[bytes, Outcome | None] = {}
+        """Commands about topics that this node has forwarded, and their outcomes. No command may read it."""
         self._serial = 0
         """0 until a topic is deleted; from then on it numbers the folders of new topics, so that none is used twice."""
 
@@ -97,7 +99,10 @@ class StateMachine:
                 raise too_old(f"entry {entry.index} (command {code})", version)
             if code == CommandCode.RAISE_VERSION:
                 return Outcome()
-            return self._administer(CommandCode(code), *commands.read_topic(data))
+            outcome = self._administer(CommandCode(code), *commands.read_topic(data))
+            if self.awaited and self.awaited.get(data, outcome) is None:
+                self.awaited[data] = outcome
+            return outcome
         except (ProtocolError, ValueError, LookupError, TypeError, AttributeError, struct.error):
             return Outcome("INVALID_REQUEST")
 
@@ -373,6 +378,7 @@ class StateMachine:
         self._open_files.close_down_to(0)
         successor = StateMachine(self.folder, self._open_files.most_open, self.shard, self.shards)
         successor.restore(state)
+        successor.awaited = self.awaited
         unread = {file.path: file.unverified for file in self.unverified()}
         for file in successor.unverified():  # the very sets, since the scrubber may be at the old objects
             file.unverified = unread.get(file.path, set())

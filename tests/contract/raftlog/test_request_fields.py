@@ -16,6 +16,7 @@ from kafka_fields import (
     group_offsets,
     groups,
     messages,
+    metadata,
     offsets,
     topics,
     transactions,
@@ -25,7 +26,18 @@ from kafka_fields.case import REQUESTS, FieldCase, KafkaSession, advertised_vers
 from raftlog.kafka.apis import APIS
 from raftlog.testing.local_cluster import LocalCluster
 
-TABLES = (configs, connections, fetches, group_offsets, groups, messages, offsets, topics, transactions)
+TABLES = (
+    configs,
+    connections,
+    fetches,
+    group_offsets,
+    groups,
+    messages,
+    metadata,
+    offsets,
+    topics,
+    transactions,
+)
 CASES = [case for table in TABLES for case in table.CASES]
 SETTINGS = "[groups]\ninitial_delay_ms = 0\nsession_timeout_ms_min = 100"
 

@@ -271,6 +271,36 @@ def test_half_a_login_is_none(cluster: LocalCluster) -> None:
         assert is_hung_up_on(connection, request("metadata"))
 
 
+def test_a_handshake_out_of_turn_is_an_illegal_state(cluster: LocalCluster) -> None:
+    with connect(cluster.leader().kafka, tls()) as connection:
+        assert errors(ask(connection, "sasl_handshake", mechanism="GSSAPI")) == {"UNSUPPORTED_SASL_MECHANISM"}
+    with connect(cluster.leader().kafka, tls()) as connection:
+        ask(connection, "sasl_handshake", mechanism="PLAIN")
+        assert errors(ask(connection, "sasl_handshake", mechanism="PLAIN")) == {"ILLEGAL_SASL_STATE"}
+        assert is_hung_up_on(connection)
+    with logged_in(cluster, "app") as connection:
+        for api in ("sasl_handshake", "sasl_authenticate"):
+            assert errors(ask(connection, api, mechanism="PLAIN")) == {"ILLEGAL_SASL_STATE"}
+
+
+def test_metadata_and_broker_settings_follow_the_acls(cluster: LocalCluster) -> None:
+    asked = {"include_topic_authorized_operations": True, "include_cluster_authorized_operations": True}
+    broker = {"resource_type": 4, "resource_name": "", "configs": ()}
+    with logged_in(cluster, "app") as app:
+        answer = ask(app, "metadata", name="app-operations", **asked)
+        assert answer.topics[0].topic_authorized_operations == sum(1 << bit for bit in (3, 4, 5, 8, 10))
+        assert answer.cluster_authorized_operations == 0
+        assert errors(ask(app, "describe_configs", **broker)) == {"CLUSTER_AUTHORIZATION_FAILED"}
+    with logged_in(cluster, "monitor") as monitor:
+        assert ask(monitor, "metadata", topics=(), **asked).cluster_authorized_operations == 1 << 8 | 1 << 10
+        assert not errors(ask(monitor, "describe_configs", **broker))
+        assert errors(ask(monitor, "alter_configs", **broker)) == {"CLUSTER_AUTHORIZATION_FAILED"}
+    with logged_in(cluster, "root") as root, logged_in(cluster, "topic-read") as reader:
+        ask(root, "delete_topics", **about("acl"))
+        assert errors(ask(reader, "metadata", name="acl")) == {"TOPIC_AUTHORIZATION_FAILED"}
+        assert errors(ask(reader, "delete_topics", **about("acl"))) == {"UNKNOWN_TOPIC_OR_PARTITION"}
+
+
 def test_every_request_needs_its_operation_and_no_other_will_do(cluster: LocalCluster) -> None:
     free = {"api_versions", "sasl_handshake", "sasl_authenticate", "list_groups"}
     assert set(" ".join(NEEDS.values()).split()) | free == set(KEYS), "a new request needs an ACL"
