@@ -7,7 +7,7 @@ from typing import Any
 
 from raftlog.config import split_address
 from raftlog.kafka.broker import KafkaBroker
-from raftlog.kafka.caller import group_denied, transactional_id_denied
+from raftlog.kafka.caller import CALLER, group_denied, transactional_id_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
 
@@ -25,6 +25,9 @@ async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType)
     address = broker.brokers().get(broker.leader)
     if not error and not address:
         error, message = "COORDINATOR_NOT_AVAILABLE", "there is currently no leader"
+    elif not error and CALLER.get().origin in broker.transactions.retired:
+        # Otherwise the client's next request would meet the closing connection.
+        error, message = "COORDINATOR_NOT_AVAILABLE", "this node has just become the coordinator; ask again"
     host, port = split_address(address) if address and not error else ("", -1)
     return make(
         types.FindCoordinatorResponse,

@@ -66,7 +66,7 @@ class ClientConnection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._task: asyncio.Task[None] | None = None
         self._backpressure = server.broker.backpressure
-        self._held = False
+        self._held = self._retired = False
         self._turns = server.broker.node.turns
         self._current: PendingResponse | None = None
         """The request other than a Produce that is being answered."""
@@ -346,6 +346,13 @@ class ClientConnection(asyncio.Protocol):
                     transport.write(data[at : at + _TLS_WRITE_BYTES])
             if self.unread or transport.get_write_buffer_size() > SMALL_BYTES:
                 self._backpressure.note_unread(self, transport.get_write_buffer_size())
+            if self._retired and not self._slots:
+                transport.close()
+
+    def retire(self) -> None:
+        """Hang up as soon as no request is left to answer."""
+        self._retired = True
+        self._server.write(self, [])
 
     def sweep(self, now: float) -> None:
         """Answer what has waited too long; go on with requests that were made to wait."""

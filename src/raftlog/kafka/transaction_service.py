@@ -6,6 +6,7 @@ It remembers nothing, so a new leader has nothing to load: store/transactions.py
 from __future__ import annotations
 
 import asyncio
+import itertools
 import logging
 import time
 from collections.abc import Iterable
@@ -38,8 +39,8 @@ class ProducerConnection(Protocol):
 
     origin: Origin
 
-    def close(self) -> None:
-        """Hang up."""
+    def retire(self) -> None:
+        """Hang up as soon as no request is left to answer."""
 
 
 def now_ms() -> int:
@@ -58,11 +59,14 @@ class TransactionService:
         """Why there are none in this cluster: one entry ends a transaction, so its partitions must share a log."""
         self.listeners: list[Iterable[ProducerConnection]] = []
         """The open connections of each listener."""
+        self.retired: set[Origin] = set()
+        """The connections that this node began to close when it last became the coordinator."""
         self._node, self._leadership = node, leadership
         self._ready_loop, self._machine = node.controller.ready_loop, node.controller.machine
         self._next_expiry = 0.0
         self._term = self._ending = 0
-        self._ready_loop.on_applied.append(self._take_over)
+        self._ready_loop.on_elected.append(self._elected)
+        self._ready_loop.on_applied.append(self._applied)
 
     def refusal(self, user: User, name: bytes) -> str:
         """Return why a user cannot use a transactional id now, "" when they can."""
@@ -112,25 +116,32 @@ class TransactionService:
             await asyncio.sleep(_RESEND_S)
         return UNKNOWN
 
-    def _take_over(self) -> None:
-        """On becoming the coordinator, close the connections that cannot end the transactions that are open.
+    def _elected(self) -> None:
+        """Close connections before any client can learn that this node is the coordinator."""
+        self.retired = set()
+        self._retire_connections()
+
+    def _applied(self) -> None:
+        """Check once more when the first entry of a term is applied: the entries before it may begin transactions."""
+        ready_loop = self._ready_loop
+        if ready_loop.applied_term != self._term:
+            self._term = ready_loop.applied_term
+            if ready_loop.core.leads and ready_loop.core.term == self._term:
+                self._retire_connections()
+
+    def _retire_connections(self) -> None:
+        """Close the connections that cannot end the transactions that this leader has inherited.
 
         Clients keep connections to followers. An EndTxn on one of them would be refused, and kafkajs does not resend
         it; but it does replace a connection that was closed beforehand.
         """
-        ready_loop = self._ready_loop
-        if ready_loop.applied_term == self._term:
-            return
-        self._term = ready_loop.applied_term
-        if not ready_loop.core.leads or ready_loop.core.term != self._term:
-            return
         inherited = self._machine.transactions.open()
         newest = max((one.index for one in inherited), default=0)
         tokens = {one.token for one in inherited}
-        for connections in self.listeners:
-            for connection in list(connections):
-                if connection.origin.applied < newest and connection.origin.token not in tokens:
-                    connection.close()
+        for connection in itertools.chain(*self.listeners):
+            if connection.origin.applied < newest and connection.origin.token not in tokens:
+                self.retired.add(connection.origin)
+                connection.retire()
 
     def tick(self) -> None:
         """Abort what has timed out; called several times a second."""

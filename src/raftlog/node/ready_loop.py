@@ -110,6 +110,7 @@ class ReadyLoop:
         """How often it had something to make durable."""
         self.on_applied: list[Callable[[], None]] = []
         """Called after entries were applied, and when an install begins: fetches that wait for messages."""
+        self.on_elected: list[Callable[[], None]] = []
         self.is_installing = False
         """Whether a thread is replacing the partitions' files; nothing may be read from them meanwhile."""
         self._writer, self._send, self._install, self._fail = writer, send, install, fail
@@ -412,6 +413,8 @@ class ReadyLoop:
     def _leadership_changed(self) -> None:
         """Tell everyone who waits for this leader's proposals that it no longer leads; some may be committed yet."""
         if self.core.leads:
+            for notify in self.on_elected:
+                notify()
             return
         waiting, self._waiting = self._waiting, deque()
         for _, _, _, answer in waiting:

@@ -154,6 +154,7 @@ def test_a_commit_delayed_across_a_leader_change_does_not_commit_the_next_transa
         assert not errors(ask(present, "end_txn", **who, committed=True))
         add(present, who, "t")
         transfer(three, successor)
+        three.wait_equal()
         with pytest.raises(ConnectionError):
             ask(abandoned, "end_txn", **who, committed=True)
     assert is_open(three)
@@ -185,6 +186,29 @@ def test_no_dead_leader_is_named_as_the_coordinator(three: LocalCluster) -> None
         dead.kill()
         named = ask(connection, "find_coordinator", key="g").node_id
     assert named == three.leader().id != dead.id
+    three.start().wait_equal()
+
+
+def test_a_new_coordinator_answers_a_waiting_lookup_before_it_hangs_up(three: LocalCluster) -> None:
+    dead = three.leader()
+    with contextlib.ExitStack() as stack:
+        pooled = {node.id: stack.enter_context(connect(node.kafka)) for node in three.followers()}
+        for connection in pooled.values():
+            ask(connection, "api_versions")
+        with connect(dead.kafka) as connection:
+            who = started(connection, "inherited")
+            add(connection, who, "t")
+        dead.kill()
+        sent = request("find_coordinator", key="inherited", key_type=1)
+        for connection in pooled.values():
+            connection.sendall(sent)
+        leader = three.leader()
+        answers = {node: receive(connection, sent) for node, connection in pooled.items()}
+        assert errors(answers.pop(leader.id)) == {"COORDINATOR_NOT_AVAILABLE"}
+        assert [answer.node_id for answer in answers.values()] == [leader.id]
+        assert pooled[leader.id].recv(1) == b""
+    with connect(leader.kafka) as connection:
+        assert not errors(ask(connection, "end_txn", **who, committed=True))
     three.start().wait_equal()
 
 
