@@ -60,7 +60,7 @@ def test_a_zombie_is_fenced_and_consumers_wait_for_what_is_open(alone: LocalClus
     assert visible(alone, "fenced") == []
     with connect(alone.leader().kafka) as connection:
         ends = [
-            ask(connection, "list_offsets", name="fenced", timestamp=-1, isolation_level=level)
+            ask(connection, "list_offsets", name="fenced", timestamp=-1, isolation_level=level, replica_id=-1)
             for level in (0, 1)
         ]
     assert found(tuple(ends), "offset") == [3, 0]
@@ -215,10 +215,10 @@ def test_a_new_coordinator_answers_a_waiting_lookup_before_it_hangs_up(three: Lo
 def test_clients_can_forge_neither_markers_nor_transactions(alone: LocalCluster) -> None:
     make_topic(alone, "forged")
     with connect(alone.leader().kafka) as connection:
-        for name, records in (
-            (None, marker(1, 0, 1, commit=True)),
-            ("forger", marker(1, 0, 1, commit=True)),
-            ("forger", record_batch(b"x", 1)),
+        for name, records, error in (
+            (None, marker(1, 0, 1, commit=True), "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"),
+            ("forger", marker(1, 0, 1, commit=True), "INVALID_RECORD"),
+            ("forger", record_batch(b"x", 1), "INVALID_RECORD"),
         ):
             answer = ask(
                 connection,
@@ -229,7 +229,7 @@ def test_clients_can_forge_neither_markers_nor_transactions(alone: LocalCluster)
                 timeout=MINUTE,
                 records=records,
             )
-            assert errors(answer) == {"INVALID_RECORD"}
+            assert errors(answer) == {error}
 
 
 def test_an_earlier_version_that_would_ignore_transactions_is_refused(alone: LocalCluster) -> None:
