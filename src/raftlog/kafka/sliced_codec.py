@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import fields, is_dataclass
 from datetime import timedelta
 from functools import cache
+from types import NoneType
 from typing import Any, Final, NamedTuple, get_args, get_type_hints
 
 from kio.serial import entity_writer, readers, writers
@@ -36,6 +37,7 @@ class FieldLayout(NamedTuple):
     read: Callable[..., Any]
     write: Callable[..., None]
     has_parts: bool
+    is_nullable: bool
 
 
 def _read_duration(data: memoryview, at: int) -> tuple[timedelta, int]:
@@ -55,7 +57,8 @@ def _layout(kind: Any) -> list[FieldLayout]:
             if field.metadata.get("kafka_type") == "timedelta_i64":
                 read = _read_duration
             write = get_field_writer(field, kind.__flexible__, False, False)
-            layout.append(FieldLayout(field.name, element, read, write, is_dataclass(element)))
+            is_nullable = NoneType in get_args(hints[field.name])
+            layout.append(FieldLayout(field.name, element, read, write, is_dataclass(element), is_nullable))
     return layout
 
 
@@ -98,13 +101,15 @@ class SlicedReader:
             readers.read_compact_array_length if kind.__flexible__ else readers.read_legacy_array_length
         )
         values = {}
-        for name, element, read, _, has_parts in _layout(kind):
+        for name, element, read, _, has_parts, is_nullable in _layout(kind):
             length = self._count(read_length(self._data, self._at)[0] or 0) if element else 0
             if length > 0 and has_parts:
                 self._next(read_length)
                 values[name] = tuple([await self._entity(element) for _ in range(length)])
             else:
                 values[name] = self._next(read)
+                if values[name] is None and element and not is_nullable:
+                    raise ProtocolError(f"a request's list {name} must not be null")
         for _ in range(self._count(self._next(readers.read_unsigned_varint)) if kind.__flexible__ else 0):
             self._next(readers.read_unsigned_varint)
             size = self._next(readers.read_unsigned_varint)
@@ -125,7 +130,7 @@ async def packed_in_turns(response: Any, turns: Turns) -> bytes:
 async def _write(buffer: io.BytesIO, entity: Any, turns: Turns) -> None:
     kind, is_flexible = entity.__class__, entity.__flexible__
     write_length = writers.write_compact_array_length if is_flexible else writers.write_legacy_array_length
-    for name, element, _, write, has_parts in _layout(kind):
+    for name, element, _, write, has_parts, _ in _layout(kind):
         value = getattr(entity, name)
         if value is None or not has_parts:
             write(buffer, value)

@@ -12,6 +12,7 @@ from confluent_kafka.admin import AdminClient, OffsetSpec
 from kafka_fields.batches import batch, filled, leader_epoch, produce
 from kafka_fields.case import KafkaSession, error_name
 from kafka_fields.offsets import EARLIEST, LATEST, MAX_TIMESTAMP, epoch_end, listed
+from kafka_requests import connect, request
 from message_log import settings, transfer
 
 from outlast.pace import scaled
@@ -95,3 +96,11 @@ def test_offsets_keep_the_epochs_of_their_leaders(kafka: KafkaSession) -> None:
     assert found == [first, first, second, now]
     ends = [epoch_end(kafka, topic, {"leader_epoch": epoch}) for epoch in (first, idle, second, now)]
     assert ends == [(first, 1), (first, 1), (second, 2), (now, 2)]
+
+
+def test_a_null_list_closes_the_connection_with_a_reason(shared: LocalCluster) -> None:
+    node = shared.leader()
+    with connect(node.kafka) as connection:
+        connection.sendall(request("list_offsets", topics=None))
+        assert connection.recv(1) == b""
+    assert "list topics must not be null" in node.log()
