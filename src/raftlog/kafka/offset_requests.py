@@ -20,7 +20,6 @@ from raftlog.store.time_search import NOT_FOUND, first_at, newest
 LATEST: Final = -1
 EARLIEST: Final = -2
 MAX_TIMESTAMP: Final = -3
-_CONSUMER: Final = -1
 _DEBUGGER: Final = -2
 """The replica ID of a client that wants an answer from a follower too."""
 
@@ -63,7 +62,6 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
     places = ((name, number) for name, numbers in wanted.items() for number in numbers)
     served = await _up_to_date(broker, places, leader_only=request.replica_id != _DEBUGGER)
     isolation = getattr(request, "isolation_level", 0)
-    read_committed = isolation == 1 and request.replica_id == _CONSUMER
 
     async def answer(name: str, number: int, entries: list[Any]) -> Any:
         shard, at_ms = broker.node.shard_of(name.encode(), number), entries[0].timestamp
@@ -80,7 +78,7 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
         (offset, timestamp), epoch, term = NOT_FOUND, NO_EPOCH, shard.core.term
         if not error and partition is not None:
             try:
-                offset, timestamp = await _offset_at(broker, partition, at_ms, read_committed)
+                offset, timestamp = await _offset_at(broker, partition, at_ms, isolation == 1)
             except FileNotFoundError:  # deleted or compacted meanwhile; clients ask again
                 error = "LEADER_NOT_AVAILABLE"
             begun = (epoch for epoch, first in _epochs(partition, term) if first <= offset)

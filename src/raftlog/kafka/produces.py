@@ -170,7 +170,11 @@ class ProduceService:
         ):
             return refusal
         head = record_batch.parse(data.records)
-        name = produce.transactional_id if head.flags & record_batch.TRANSACTIONAL else None
+        name = produce.transactional_id
+        if name is not None and not head.flags & record_batch.TRANSACTIONAL:
+            return BatchRefusal(
+                "INVALID_RECORD", "a request with a transactional ID needs transactional batches"
+            )
         if name is None and head.producer in partition.transactions.open:
             return BatchRefusal(
                 "INVALID_TXN_STATE", "the batch is not part of its producer's open transaction"

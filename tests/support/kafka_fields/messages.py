@@ -310,14 +310,14 @@ CASES = [
     FieldCase(
         "Produce",
         f"transactional_id {RECORDS}",
-        "only a transactional batch needs its transactional ID",
+        "a transactional batch and its transactional ID need each other",
         transactional_ids,
         [
             "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
             "INVALID_PRODUCER_ID_MAPPING",
             "INVALID_TXN_STATE",
             "NONE",
-            "NONE",
+            "INVALID_RECORD",
         ],
     ),
 ]

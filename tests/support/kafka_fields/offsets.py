@@ -189,9 +189,9 @@ CASES = [
     FieldCase(
         "ListOffsets",
         f"isolation_level replica_id {TIME}",
-        "a read_committed consumer sees nothing of an open transaction",
+        "with any replica ID, read_committed sees nothing of an open transaction",
         isolation,
-        [ALL_VISIBLE, [(1, -1), NONE, NONE], ALL_VISIBLE, ["UNKNOWN_SERVER_ERROR"] * 3],
+        [ALL_VISIBLE, [(1, -1), NONE, NONE], [(1, -1), NONE, NONE], ["UNKNOWN_SERVER_ERROR"] * 3],
     ),
     FieldCase(
         "ListOffsets", EPOCH, "another leader epoch is refused", current_epochs, [(0, -1), *OTHER_EPOCHS]
