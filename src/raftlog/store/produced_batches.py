@@ -69,9 +69,8 @@ def ordinary(data: bytes | bytearray, version: int) -> tuple[int, int] | None:
 
 
 def is_transactional(data: bytes) -> bool:
-    """Whether bytes that were not checked yet begin with a batch of a transaction's records."""
-    is_batch = len(data) >= HEAD_BYTES and data[_MAGIC_AT] == MAGIC
-    return is_batch and data[_FLAGS_AT] & (TRANSACTIONAL | CONTROL) == TRANSACTIONAL
+    """Whether bytes that were not checked yet begin with a transactional batch."""
+    return len(data) >= HEAD_BYTES and data[_MAGIC_AT] == MAGIC and bool(data[_FLAGS_AT] & TRANSACTIONAL)
 
 
 def format_refusal(data: bytes, version: int) -> BatchRefusal | None:
