@@ -152,14 +152,7 @@ def _cluster_operations() -> int:
 
 def _in_sync(shard: Shard, offline: Collection[int]) -> tuple[int, ...]:
     """Return the in-sync replicas. Only the leader knows their progress; a follower goes by its connections."""
-    core = shard.core
-    nodes: Iterable[int] = core.membership.voters
-    if core.leads:
-        # in_sync() forgets every follower for a moment after each quorum check.
-        complete = (
-            node for node, member in core.progress().items() if member.match >= shard.ready_loop.applied
-        )
-        nodes = {*shard.in_sync(), *complete}
+    nodes = shard.in_sync() if shard.core.leads else shard.core.membership.voters
     return tuple(node for node in sorted(nodes) if node not in offline)
 
 

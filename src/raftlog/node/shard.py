@@ -108,6 +108,8 @@ class Shard:
             version=peers.version,
         )
         settings = config.snapshot
+        self._ticks = 0
+        self._in_sync_until: dict[int, int] = {}
         self.uploader: Uploader | None = None
         if config.object_store.backend == "s3":
             bucket = Bucket(config.object_store, settings.compression)
@@ -153,7 +155,9 @@ class Shard:
         core = self.core
         if core.leads:
             return sorted(
-                node for node, member in core.progress().items() if member.active or node == core.id
+                node
+                for node, member in core.progress().items()
+                if member.active or node == core.id or self._ticks < self._in_sync_until.get(node, 0)
             )
         return sorted({core.id, core.leader} - {NOBODY})
 
@@ -184,6 +188,7 @@ class Shard:
 
     def tick(self) -> None:
         """Let a tick pass. Raises StorageError."""
+        self._note_active()
         self.ready_loop.tick()
         if self.ready_loop.stopped or self.ready_loop.is_installing:
             return
@@ -191,6 +196,15 @@ class Shard:
         self.snapshotter.tick()
         self._expire_records()
         self._watch_snapshots()
+
+    def _note_active(self) -> None:
+        """Remember who is active: each quorum check clears that flag until the member's next reply."""
+        self._ticks += 1
+        if self.core.leads:
+            until = self._ticks + self._config.tick("election_ticks")
+            for node, member in self.core.progress().items():
+                if member.active:
+                    self._in_sync_until[node] = until
 
     def _expire_records(self) -> None:
         """Now and then, have all members delete what is beyond its retention by the leader's clock, and compact."""
