@@ -25,7 +25,7 @@ class TransactionalProducer:
         self.kafka, self.name, self.group = kafka, kafka.new_name(), kafka.new_name()
         self.topic = kafka.new_topic(2)
         given = init(kafka, self.name, transaction_timeout_ms=timeout_ms)
-        self.who = {
+        self.who: dict[str, Any] = {
             "transactional_id": self.name,
             "producer_id": given.producer_id,
             "producer_epoch": given.producer_epoch,
@@ -67,7 +67,9 @@ class TransactionalProducer:
 
     def offsets(self, topics: Sequence[tuple[str, list[dict[str, Any]]]], **fields: Any) -> list[str]:
         defaults = {"partition_index": 0, "committed_offset": 7, "committed_metadata": ""}
-        listed = [{"name": name, "partitions": [defaults | one for one in part]} for name, part in topics]
+        listed: Any = [
+            {"name": name, "partitions": [defaults | one for one in part]} for name, part in topics
+        ]
         answer = self.kafka.send(
             "TxnOffsetCommit", **self.who | {"group_id": self.group, "topics": listed} | fields
         )

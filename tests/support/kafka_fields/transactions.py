@@ -16,7 +16,8 @@ UNKNOWN_PLACE, UNMAPPED = "UNKNOWN_TOPIC_OR_PARTITION", "INVALID_PRODUCER_ID_MAP
 
 def coordinator(kafka: KafkaSession, **fields: Any) -> tuple[str, str]:
     """Return the error, and whom the answer names."""
-    answer = kafka.send("FindCoordinator", **{"key": "k"} | fields)
+    fields.setdefault("key", "k")
+    answer = kafka.send("FindCoordinator", **fields)
     names = {(kafka.leader, kafka.cluster.nodes[kafka.leader].kafka): "the leader", (-1, ":-1"): "nobody"}
     return error_name(answer.error_code), names[answer.node_id, f"{answer.host}:{answer.port}"]
 
@@ -48,7 +49,7 @@ def as_consumer(*variants: dict[str, Any]) -> Callable[[KafkaSession], object]:
     """Commit offsets as the group's static member "a", once for each set of fields to override."""
 
     def act(producer: TransactionalProducer) -> object:
-        group = {"group_id": producer.group, "group_instance_id": "a"}
+        group: dict[str, Any] = {"group_id": producer.group, "group_instance_id": "a"}
         joined = producer.kafka.send(
             "JoinGroup",
             **group,
