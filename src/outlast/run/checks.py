@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
@@ -61,7 +61,7 @@ def _traits(workload: Workload) -> WorkloadTraits:
 def can_judge(limit: str, workload: Workload) -> bool:
     """Whether a drill with this workload can be held to a limit."""
     return any(
-        check.per is Per.DRILL
+        (check.per is Per.DRILL and _applies(check, [workload]))
         or check.name in workload.checkers
         or (check.suits and check.suits(_traits(workload)))
         for check in DECLARED.values()
@@ -162,10 +162,16 @@ def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, WorkloadTraits]]:
     for name in terms.drill.workload:
         workload = _traits(WORKLOADS[name])
         yield from ((check, workload) for check in _of_workload(terms, workload))
+    workloads = [WORKLOADS[name] for name in terms.drill.workload]
     for check in DECLARED.values():
         limit = terms.limit(check.key) if check.limit and check.per is Per.DRILL else None
-        if limit is not None and limit is not False:
+        if limit is not None and limit is not False and _applies(check, workloads):
             yield check, WorkloadTraits()
+
+
+def _applies(check: CheckDefinition, workloads: Sequence[Workload]) -> bool:
+    """Whether a check of the whole drill has anything to judge: it has not if every workload rules it out."""
+    return not workloads or any(check.key not in getattr(one, "unjudged_limits", ()) for one in workloads)
 
 
 def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefinition]:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 from message_log import make_topic, settings, transfer
 from skips import cannot
@@ -88,6 +89,7 @@ def committed(cluster: LocalCluster) -> tuple[list[list[int]], int]:
         return values, consumer.committed([TopicPartition(TOPIC, 0)], scaled(30))[0].offset
 
 
+@pytest.mark.alone
 def test_one_producer_ends_every_transaction_across_20_leader_changes(tmp_path: Path, kafkajs: str) -> None:
     cannot(None if kafkajs else "kafkajs cannot be fetched: there is no npm, or no network")
     changes = list(itertools.product(MOMENTS, (kill, hand_over))) * 2

@@ -39,6 +39,7 @@ ACCEPTED = {
     "altered_rows": {"soak-writer"},
     "reconnect_s": {"drivers"},
     "restorable": UNIQUE_SQL,
+    "replicas_equal": EVERY - {"command"},
 }
 """Any other limit is accepted with every workload."""
 

@@ -28,6 +28,8 @@ class CommandWorkload(ProgramWorkload):
         Parameter("argv", "list", None, "the program to run, followed by its arguments"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
+    unjudged_limits: ClassVar[tuple[str, ...]] = ("replicas_equal",)
+    """Outlast compares only the tables of its own workloads, and does not know the program's."""
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the program and its arguments. Raises ConfigError when there is none."""
