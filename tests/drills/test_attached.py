@@ -6,6 +6,7 @@ import asyncio
 import json
 import os
 import subprocess
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -207,6 +208,26 @@ async def test_a_run_stops_at_its_limits(
     assert await left_behind(cluster) == []
 
 
+@pytest.fixture
+def _without_autovacuum(cluster: Cluster) -> Iterator[None]:
+    """An automatic ANALYZE of an earlier test's tables would use transaction IDs."""
+
+    async def configure(change: str) -> None:
+        await wait_until_ready(cluster, 60)
+        await sql(cluster, f"ALTER SYSTEM {change}")
+        await sql(cluster, "SELECT pg_reload_conf()")
+
+    async def is_quiet() -> bool:
+        workers = "SELECT pid FROM pg_stat_activity WHERE backend_type LIKE 'autovacuum%'"
+        return not await sql(cluster, workers)
+
+    asyncio.run(configure("SET autovacuum = off"))
+    asyncio.run(until_async(is_quiet, "autovacuum to stop", 60))
+    yield
+    asyncio.run(configure("RESET autovacuum"))
+
+
+@pytest.mark.usefixtures("_without_autovacuum")
 async def test_an_assessment_copies_the_live_configuration_and_changes_nothing(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

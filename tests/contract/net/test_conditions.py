@@ -249,7 +249,7 @@ async def test_refused_rules_change_nothing(make_cluster) -> None:
     async with make_cluster() as cluster:
         with pytest.raises(HostError, match="unknown host"):
             await cluster.lab.net.plan([Rule((ONE,), ("nobody",))])
-        with pytest.raises(HostError, match="ids"):
+        with pytest.raises(HostError, match="IDs returned by net_plan"):
             await cluster.lab.net.apply([Rule((ONE,), (TWO,))])
         with pytest.raises(ConfigError, match="would have no effect"):
             await cluster.inject(NetDelay(), ONE, delay_ms=0)

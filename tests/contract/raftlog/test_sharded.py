@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import shutil
 from collections import Counter
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -155,9 +156,7 @@ def test_growth_deletion_compaction_and_retention_reach_every_shard_and_outlive_
 
 def test_change_of_topics_is_not_acknowledged_while_a_shard_lacks_it(tmp_path: Path) -> None:
     (tmp_path / "sitecustomize.py").write_text(
-        "from raftlog.node.catalog import Catalog\n"
-        "Catalog.tick = lambda self: None\n"
-        "Catalog.settle.__defaults__ = (0.05,)\n"
+        "from raftlog.node.catalog import Catalog\nCatalog.tick = lambda self: None\n"
     )
     with (
         LocalCluster(
@@ -165,7 +164,8 @@ def test_change_of_topics_is_not_acknowledged_while_a_shard_lacks_it(tmp_path: P
         ).start() as cluster,
         connect(cluster.leader().kafka) as connection,
     ):
-        made = ask(connection, "create_topics", name="t", num_partitions=2, configs=(), assignments=())
+        timeout = timedelta(seconds=scaled(2))
+        made = ask(connection, "create_topics", name="t", num_partitions=2, configs=(), timeout=timeout)
         assert errors(made) == {"REQUEST_TIMED_OUT"}
         wait_for("the topic in shard 0", lambda: cluster.leader().status()["partitions"])
         assert sorted(found(ask(connection, "metadata", name="t"), "leader_id")) == [-1, 1]
