@@ -88,7 +88,7 @@ def test_new_commands_wait_for_an_old_member_that_is_down_and_then_it_cannot_go_
         spare.start()
         address = json.dumps({"kafka": spare.kafka, "peer": spare.peer, "admin": spare.admin}).encode()
         status, body = cluster.leader().ask("POST", "/members/4", address, scaled(20))
-        assert (status, b"node 4 has version 1" in body) == (409, True)
+        assert (status, b"node 4 supports command version 1" in body) == (409, True)
         spare.kill()
 
         old.kill()
