@@ -262,11 +262,6 @@ class StateMachine:
         self._extend(topic, partitions)
         return Outcome("", 1)
 
-    def has_room_for(self, partitions: int) -> bool:
-        """Whether a topic of so many partitions may be asked for."""
-        there = sum(topic.count for topic in self.topics.values())
-        return there + partitions <= ALL_PARTITIONS_MAX
-
     def _topic(self, name: bytes, folder: Path, partitions: int) -> Topic:
         topic = Topic(name, folder)
         self._extend(topic, partitions)

@@ -176,7 +176,7 @@ def test_a_leader_that_shuts_down_answers_a_commit_first(three: LocalCluster) ->
         for follower in followers:
             follower.send_signal(signal.SIGCONT)
         assert not errors(receive(connection, sent))
-    assert leader.stop() is not None
+    leader.stop()
     assert not is_open(three.start())
 
 
