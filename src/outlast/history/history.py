@@ -11,6 +11,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:  # numpy: most commands look at no op
+    from outlast.history._connections import ConnectionAttempt
     from outlast.history.changes import StreamEvent
     from outlast.history.lateness import Lateness
     from outlast.history.op import I64, Ops
@@ -224,7 +225,8 @@ class History:
     start_ns, end_ns: the load's window, monotonic ns. complete: False when the run ended early. restored: None
     unless the drill restores. lateness: of the tool itself, None where not noted. said: the nodes' own words, from
     their logs. changes: what a consumer of logical replication received. resources: in order of time, where the drill
-    limits growth. Foreign histories have ops only.
+    limits growth. connections: the connection probe's attempts, in the order of their starts. Foreign histories have
+    ops only.
     """
 
     ops: Ops
@@ -240,3 +242,4 @@ class History:
     changes: tuple[StreamEvent, ...] = ()
     resources: tuple[ResourceSample, ...] = ()
     operator_actions: tuple[OperatorAction, ...] = ()
+    connections: tuple[ConnectionAttempt, ...] = ()

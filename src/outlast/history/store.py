@@ -5,6 +5,7 @@
     restored.npz   the same of a server that was restored, where one was
     final.npz      what each workload's table held at the end, int64 by workload
     changes.jsonl  what the consumer of the workload cdc received, where there was one
+    connections.jsonl  the attempts of the connection probe, where there was one
     logs/          the end of each node's logs, for a person
 
 ``run.json`` is written last and by rename, so a store that has one is whole.
@@ -24,6 +25,7 @@ import numpy as np
 
 from outlast.errors import HistoryError
 from outlast.files import atomic_path, write_atomic
+from outlast.history._connections import CONNECTIONS_FILE, read_attempts
 from outlast.history.changes import CHANGES_FILE, event_line, read_changes
 from outlast.history.documents import document_of, value_of
 from outlast.history.envelope import RUN_VERSION, read_envelope
@@ -95,6 +97,8 @@ def save_run(folder: Path, history: History, document: RunDocument) -> None:
             (folder / _RESTORED_FILE).unlink(missing_ok=True)
         if history.changes:
             write_atomic(folder / CHANGES_FILE, "".join(map(event_line, history.changes)))
+        if history.connections:
+            write_atomic(folder / CONNECTIONS_FILE, "".join(one.line() for one in history.connections))
         _write_json(folder / _RUN_FILE, _to_json(history, document))
         shutil.rmtree(folder / RECORDINGS, ignore_errors=True)
     except OSError as error:
@@ -131,6 +135,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
             lateness=value_of(Lateness, run["lateness"]) if run.get("lateness") else None,
             said=tuple(value_of(Said, entry) for entry in run.get("said", ())),
             changes=read_changes(folder),
+            connections=read_attempts(folder),
             resources=tuple(ResourceSample(*row) for row in run.get("resources", ())),
             operator_actions=tuple(
                 value_of(OperatorAction, entry) for entry in run.get("operator_actions", ())

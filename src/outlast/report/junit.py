@@ -20,7 +20,7 @@ from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedRe
 EVIDENCE_MAX = 20
 _PROPERTIES = (
     *("seed", "profile", "sync", "replay", "postgresql_version", "version_warning"),
-    *("acked", "acked_lost", "outage_s", "two_writers_s", "availability", "rejoin_s"),
+    *("acked", "acked_lost", "outage_s", "connect_outage_s", "two_writers_s", "availability", "rejoin_s"),
 )
 _NO_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")  # XML 1.0, Char
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import numpy as np
 
+from outlast.checkers.availability._connections import NEW_CONNECTIONS, longest_connect_gap
 from outlast.checkers.base import Verdict
 from outlast.checkers.fast_forward import flattered_limit
 from outlast.checkers.too_busy import figures as lateness_figures
@@ -25,6 +26,7 @@ from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.history.wording import rounded_seconds
+from outlast.report._connections import ConnectionCounts
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
 from outlast.report.load_end import LoadEnd
@@ -180,6 +182,15 @@ class RunReport:
     """Whether the detection of a powered-off node was skipped, so that outage and availability are too good."""
     load_end: LoadEnd | None = None
     logs: ClusterLogs | None = None
+    connect_outage_s: float | None = None
+    """The longest time in which a new connection through the route could not commit."""
+    connections: ConnectionCounts | None = None
+
+    @property
+    def downtime_s(self) -> Number | None:
+        """The downtime that was held to the limit: ``outage_s``, or ``connect_outage_s`` if that was worse."""
+        own = self.expectation.run[1] if self.expectation and self.expectation.run else self.checks
+        return self.connect_outage_s if any(map(_is_about_connections, own)) else self.outage_s
 
     @property
     def acked(self) -> int:
@@ -209,7 +220,8 @@ class RunReport:
         document = document_of(
             self,
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "
-            "load_s load_end ops acked acked_writes acked_lost outage_s outage model availability "
+            "load_s load_end ops acked acked_writes acked_lost outage_s connect_outage_s "
+            "connections outage model availability "
             "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
             "transitions differences logs refused lateness checks",
         )
@@ -222,9 +234,8 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
     counts = {outcome: int(ops.outcome_is(outcome).sum()) for outcome in Outcome}
     checks = tuple(CheckResult.from_document(finding) for finding in document.findings)
     by_name = {check.name: check for check in checks}
-    outage = by_name.get("outage")
-    # The first piece of its evidence is the longest gap.
-    gap = outage.evidence[0].details if outage is not None and outage.evidence else {}
+    outage_s, gap = _workload_outage(by_name.get("outage"))
+    connect_gap = longest_connect_gap(history)
     notes = document.notes
     equal = _value(by_name.get("replicas_equal"))
     soak = notes.get("soak")
@@ -250,7 +261,9 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
             int(np.isin(ops.process, ops.probes).sum()),
         ),
         acked_lost=_number(_value(by_name.get("lost_writes") or by_name.get("restorable"))),
-        outage_s=_number(_value(outage)),
+        outage_s=outage_s,
+        connect_outage_s=None if connect_gap is None else connect_gap.seconds,
+        connections=ConnectionCounts.of(history),
         outage=OutagePhases(*(_number(gap.get(name)) for name in ("detect_s", "promote_s", "route_s"))),
         model=ModelOutage(_number(notes.get("model_s")), _text(notes.get("model"))),
         availability=_number(notes.get("availability", gap.get("availability"))),
@@ -276,6 +289,22 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         two_primaries=two_primaries(history),
         fast_forward=is_fast_forwarded(history.faults),
     )
+
+
+def _is_about_connections(check: CheckResult) -> bool:
+    return any(piece.details.get(NEW_CONNECTIONS) for piece in check.evidence[:1])
+
+
+def _workload_outage(check: CheckResult | None) -> tuple[Number | None, Mapping[str, JSON]]:
+    """Return the length and the details of the workload's own longest gap."""
+    if check is None or not _is_about_connections(check):
+        return _number(_value(check)), check.evidence[0].details if check and check.evidence else {}
+    gaps = [
+        (round((_number(gap["until_s"]) or 0) - (_number(gap["from_s"]) or 0), 6), gap)
+        for gap in (piece.details for piece in check.evidence)
+        if "availability" in gap
+    ]
+    return max(gaps, key=lambda gap: gap[0]) if gaps else (None, {})
 
 
 def lateness_words(lateness: Mapping[str, JSON]) -> str:

@@ -43,9 +43,9 @@ class CodeCheckReport:
         return document_of(
             self,
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "
-            "acked acked_lost outage_s two_writers_s lateness checks *expectation",
+            "acked acked_lost outage_s connect_outage_s two_writers_s lateness checks *expectation",
             store=self.store or None,
-            **dict.fromkeys(("acked", "acked_lost", "outage_s", "two_writers_s")),
+            **dict.fromkeys(("acked", "acked_lost", "outage_s", "connect_outage_s", "two_writers_s")),
         )
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import PurePath
 from typing import Final
 
+from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes.cause import Cause, QuotedLine
 from outlast.history.history import JSON
@@ -17,6 +18,7 @@ from outlast.report.findings import CheckResult
 from outlast.report.run_report import RunReport
 
 NOT_MEASURED: Final = "not measured"
+_CONNECTIONS_LABEL: Final = "New connections"
 _LOSS_CHECKS: Final = ("lost_writes", "restorable")
 _WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
 _DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
@@ -96,6 +98,7 @@ class RunSummary:
         headline: The result in one sentence.
         other_problems: The checks that did not pass and that neither the headline nor a statement covers.
         explanations: One for each distinct cause, that of the headline first. Empty if every check passed.
+        new_connections: How they fared. Their verdict is part of the downtime's.
     """
 
     verdict: Verdict
@@ -105,6 +108,7 @@ class RunSummary:
     split_brain: Statement
     other_problems: tuple[CheckResult, ...] = ()
     explanations: tuple[Explanation, ...] = ()
+    new_connections: Statement = Statement(_CONNECTIONS_LABEL, NOT_MEASURED)
 
     @property
     def statements(self) -> tuple[Statement, Statement, Statement]:
@@ -129,6 +133,7 @@ def summarize(run: RunReport) -> RunSummary:
         _split_brain(run, split),
         tuple(check for check in problems[1:] if check not in stated),
         _explanations(run, problems),
+        _new_connections(run),
     )
 
 
@@ -158,8 +163,8 @@ def _success(run: RunReport) -> str:
         figures.append(f"{lost} lost (within the limit)" if run.acked_lost else "no data loss")
     if run.two_writers_s:
         figures.append(f"{rounded_seconds(run.two_writers_s)} of split brain (within the limit)")
-    if run.outage_s is not None and run.faults and not run.fast_forward:
-        lasted = rounded_seconds(run.outage_s)
+    if run.downtime_s is not None and run.faults and not run.fast_forward:
+        lasted = rounded_seconds(run.downtime_s)
         figures.append(f"a longest outage of {lasted}" if len(run.faults) > 1 else f"{lasted} of downtime")
     primaries = _primaries(run)
     what = f"{primaries[1]} took over from {primaries[0]}" if len(primaries) == 2 else "All checks passed"
@@ -183,6 +188,9 @@ def _failure(check: CheckResult) -> str:
         lasted = f" for {rounded_seconds(value)}" if value else ""
         return f"Split brain: two nodes accepted writes{lasted}."
     if check.name == "outage" and value is not None and limit is not None:
+        if _details(check).get(NEW_CONNECTIONS):
+            lasted = ("" if _details(check)["ended"] else "at least ") + seconds_beside(value, limit)
+            return f"New connections could not commit for {lasted}, over the downtime limit of {_limit_seconds(limit)}."
         if _details(check).get("ended") is False:
             return f"The cluster did not recover: it was still unavailable after {rounded_seconds(value)}."
         return f"Downtime was {seconds_beside(value, limit)}, over the limit of {_limit_seconds(limit)}."
@@ -225,7 +233,10 @@ def _downtime(run: RunReport, check: CheckResult | None, loss: CheckResult | Non
         if (seconds := _number(phases[key])) is not None
     ]
     start_s = _number(_details(check).get("from_s"))
-    if start_s is not None and was_detected_before_outage(run, start_s, _number(phases["detect_s"])):
+    is_of_connections = bool(_details(check).get(NEW_CONNECTIONS))
+    if is_of_connections or (
+        start_s is not None and was_detected_before_outage(run, start_s, _number(phases["detect_s"]))
+    ):
         parts = []
     if _details(check).get("ended") is False:
         value, detail = f"at least {value}", "still unavailable when the workload ended"
@@ -235,10 +246,29 @@ def _downtime(run: RunReport, check: CheckResult | None, loss: CheckResult | Non
         detail = check.summary
     else:
         detail = ", ".join(parts) or ("the longest outage" if len(run.faults) > 1 else "")
-    if loss is not None and _includes_lost_writes(check, loss):
+    if is_of_connections and detail != check.summary:
+        own = (
+            "" if run.outage_s is None else f" ({rounded_seconds(run.outage_s)} for the workload's sessions)"
+        )
+        detail = "; ".join(filter(None, (f"for new connections{own}", detail)))
+    if not is_of_connections and loss is not None and _includes_lost_writes(check, loss):
         detail = "; ".join(filter(None, (detail, "writes that were later lost count as downtime")))
     stated = "" if limit is None else f"at most {_limit_seconds(limit)}"
     return Statement(label, value, detail, stated, check.verdict if check.judged else None)
+
+
+def _new_connections(run: RunReport) -> Statement:
+    counts = run.connections
+    if counts is None:
+        return Statement(_CONNECTIONS_LABEL, NOT_MEASURED)
+    failed = [f"{counts.unanswered:,} unanswered"] if counts.unanswered else []
+    failed += [f"{counts.refused:,} refused ({counts.error})"] if counts.refused else []
+    detail = ", ".join([plural(counts.attempts, "attempt"), *failed])
+    if run.connect_outage_s is None:
+        return Statement(_CONNECTIONS_LABEL, NOT_MEASURED, detail)
+    if not failed:
+        return Statement(_CONNECTIONS_LABEL, "none failed", detail)
+    return Statement(_CONNECTIONS_LABEL, f"down for {rounded_seconds(run.connect_outage_s)}", detail)
 
 
 def was_detected_before_outage(run: RunReport, start_s: float, detect_s: float | None) -> bool:

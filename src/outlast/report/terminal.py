@@ -146,7 +146,8 @@ def _overview(out: Lines, run: RunReport, summary: RunSummary, *more: Span) -> N
 
 def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
     """Add the three main figures, and each other check that did not pass."""
-    for statement in summary.statements:
+    connections = [summary.new_connections] if run.connections or summary.downtime.is_measured else []
+    for statement in (summary.data_loss, summary.downtime, *connections, summary.split_brain):
         verdict = statement.verdict
         if verdict is None or verdict is Verdict.PASS:
             out.field(statement.label, statement.text, "" if statement.is_measured else "dim")

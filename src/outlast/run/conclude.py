@@ -26,6 +26,7 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, to_document
 from outlast.config.stored import stored_nodes
 from outlast.errors import ClusterError
+from outlast.history._connections import read_attempts
 from outlast.history.changes import read_changes
 from outlast.history.differences import DIFFERENCES
 from outlast.history.fast_forward import FAST_FORWARD
@@ -154,6 +155,7 @@ async def conclude(
         record.lateness,
         said=said,
         changes=await asyncio.to_thread(read_changes, start.folder),
+        connections=await asyncio.to_thread(read_attempts, start.folder),
         resources=record.resources,
         operator_actions=operator_actions(cluster, record.start_ns),
     )

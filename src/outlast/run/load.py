@@ -17,6 +17,7 @@ from outlast.clock import now_ns
 from outlast.config import WorkloadSpec
 from outlast.errors import ClusterError, HarnessError, HostError
 from outlast.files import last_lines
+from outlast.history._connections import ConnectionWatch
 from outlast.history.reading import live_counts
 from outlast.hosts.base import Host, Process, Program
 from outlast.hosts.state import runs_folder
@@ -26,9 +27,11 @@ from outlast.systems.base import Cluster
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.safety import ConfinesLoad
 from outlast.workloads import WORKLOADS
+from outlast.workloads._connections import ProbesConnections
 from outlast.workloads.base import Companion, LoadContext, Workload
 from outlast.workloads.config import CLIENT_HOST as CLIENT_HOST
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
+from outlast.workloads.traits import has_writes
 
 FIRST_ACK_TIMEOUT_S: Final = Workload.first_ack_timeout_s
 STOP_MARGIN_S: Final = 10.0
@@ -64,6 +67,7 @@ class Load:
         self._probes: list[int] = []
         self._host: Host | None = None
         self._companions: list[Companion] = []
+        self._connections: ConnectionWatch | None = None
         self.routed: list[WorkerConfig] = []
         """The first worker's configuration of each workload, for the final read."""
 
@@ -119,10 +123,16 @@ class Load:
             await self._companions.pop().stop()
 
     def last_acks(self) -> dict[str, int]:
-        """Return when each worker that follows the primary had its last acknowledgement, monotonic ns; 0 for none."""
+        """Return when each worker that follows the primary had its last acknowledgement, monotonic ns; 0 for none.
+
+        While new connections fail, one more entry has the time at which they began to.
+        """
         following = {worker.config.name for worker in self._following() if not worker.workload.is_kit}
         counts = live_counts(self._ops_folder) if following else ()
-        return {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
+        acks = {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
+        if self._connections and (since_ns := self._connections.refreshed().failing_since_ns):
+            acks["new connections"] = since_ns
+        return acks
 
     @property
     def probes(self) -> tuple[int, ...]:
@@ -190,6 +200,12 @@ class Load:
         if workload.is_kit:
             await self._spawn(context.host, workload, spec.name, configs)
             return
+        writers = [
+            one for one in configs if has_writes(workload) and not one.reads_only and not _is_probe(one)
+        ]
+        if writers and self._connections is None and isinstance(workload, ProbesConnections):
+            configs[configs.index(writers[0])] = await workload._with_connection_probe(context, spec, writers)
+            self._connections = ConnectionWatch(context.folder)
         for config in configs:
             await self._spawn(context.host, workload, config.name, [config])
 
@@ -243,15 +259,16 @@ class Load:
                 )
 
     async def _probes_connected(self) -> None:
-        """Wait briefly until a pinned client of each workload has an acknowledgement.
+        """Wait briefly until the connection probe and a pinned client of each workload have an acknowledgement.
 
-        That is the one on the primary. Its session must be open before a fault, which may keep new connections out.
+        That client is on the primary. Its session must be open before a fault, which may keep new connections out.
         """
         probes = {one.config.name: one.config.workload for one in self._workers if _is_probe(one.config)}
         deadline = scaled_deadline_ns(PROBES_TIMEOUT_S)
-        while probes and now_ns() < deadline:
+        while now_ns() < deadline:
             acked = {probes.get(counts.worker) for counts in live_counts(self._ops_folder) if counts.ok}
-            if acked >= set(probes.values()):
+            has_connected = self._connections is None or self._connections.refreshed().commits > 0
+            if has_connected and acked >= set(probes.values()):
                 return
             await asyncio.sleep(POLL_S)
 

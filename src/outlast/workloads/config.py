@@ -54,6 +54,9 @@ class WorkerConfig:
         nodes: The nodes' names by address, for the recording.
         nodes_file: The path of a JSON file with more such names, which is rewritten as nodes are replaced, or "".
         refused: Functions that the servers refuse, which the clients' statements have to do without.
+        probe_dsns: The route from each machine of clients, if this worker also probes new connections.
+        probe_period_s: The probe's pause after a commit.
+        probe_timeout_s: The connect timeout that the user stated, or 0.
     """
 
     name: str
@@ -89,6 +92,9 @@ class WorkerConfig:
     nodes: Mapping[str, str] = field(default_factory=dict)
     refused: Sequence[str] = field(default_factory=list)
     nodes_file: str = ""
+    probe_dsns: Sequence[str] = field(default_factory=list)
+    probe_period_s: float = 1.0
+    probe_timeout_s: float = 0.0
 
     @property
     def processes(self) -> int:

@@ -36,7 +36,7 @@ _COUNT, _SECONDS, _SHARE = LimitKind.COUNT, LimitKind.SECONDS, LimitKind.SHARE
 _OUTAGE_S: Final = LimitDefinition(
     "outage_s",
     _SECONDS,
-    "longest gap without a durable commit (RTO); by default, what the system's timeouts allow",
+    "downtime (RTO) of the workload and of new connections; by default, what the system's timeouts allow",
     of_writers=True,
     includes_detection=True,
     rank=4,

@@ -8,6 +8,7 @@ from typing import ClassVar, Final
 
 import numpy as np
 
+from outlast.checkers.availability._connections import with_new_connections
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import (
     acks_of,
@@ -217,7 +218,7 @@ def _split(gap: Gap, history: History, survived: Mask) -> Gap:
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """Holds ``outage_s`` to a limit in seconds; without one it only measures.
+    """Holds ``outage_s`` and ``connect_outage_s`` to a limit in seconds; without one it only measures.
 
     lasting: whether only acks that the final read finds count; False for loads whose values nobody can read back, or
     were deleted on purpose. always_asking: the clients are programs that may be waiting at any time, without an op on
@@ -238,6 +239,9 @@ class Outage:
         INVALID when nothing was acknowledged, UNKNOWN where an outage within the limit is only a lower bound: without
         a final read (an ack that is lost ends no outage), and when it was not over at the end of the load.
         """
+        return with_new_connections(self._of_workload(history), history, self.limit)
+
+    def _of_workload(self, history: History) -> Finding:
         if not self.lasting and not writes_of(history, self.workload).any():
             summary = "the program reported no operations, so no outage can be measured"
             return Finding(

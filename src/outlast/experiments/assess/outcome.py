@@ -12,6 +12,7 @@ from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.timeline import Document, timeline_of
 from outlast.experiments.campaigns.outcome import REFUSED, RunEnd
 from outlast.history.assessment import FindingKind, TimelineEvent
+from outlast.report._connections import downtime_s, is_about_connections
 
 DATA_KINDS: Final = frozenset({FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS})
 """Findings that no overload and no spoiled fault can excuse."""
@@ -118,7 +119,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         acked_lost=report["acked_lost"],
         lost_window_s=_lost_window_s(lost),
         two_writers_s=report["two_writers_s"],
-        outage_s=report["outage_s"],
+        outage_s=downtime_s(report),
         is_plain_loss=is_plain_loss,
         by_design=is_plain_loss and lost is not None and set(_loss_causes(lost)) <= _BY_DESIGN,
         failed_over=_failed_over(report),
@@ -143,7 +144,8 @@ def _kind(
     if name == "outage" and check["verdict"] == "fail":
         stated_s = experiment.failure.drill.checks.get("outage_s")
         if experiment.failure.tolerated and (
-            _failed_over(report) or (stated_s and check["value"] > stated_s)
+            _failed_over(report)
+            or (stated_s and check["value"] > stated_s and not is_about_connections(check))
         ):
             return FindingKind.NEEDLESS_FAILOVER
         if suspected is FindingKind.NO_FAILOVER:
@@ -209,7 +211,8 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
         if kind is FindingKind.NEEDLESS_FAILOVER:
             return f"The primary was demoted although it was healthy{stopped}"
         ended = check["evidence"][0]["details"]["ended"]
-        stop = f"Writes stopped for {'' if ended else 'at least '}{value:.1f} s"
+        what = "New connections could not commit" if is_about_connections(check) else "Writes stopped"
+        stop = f"{what} for {'' if ended else 'at least '}{value:.1f} s"
         return f"{stop}; the limit is {experiment.outage_limit_s:g} s"
     if kind is FindingKind.NO_REJOIN and check["evidence"]:
         return "; ".join(piece["message"] for piece in check["evidence"][:3])

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from outlast.history.assessment import TimelineEvent
+from outlast.report._connections import is_about_connections
 
 Document = Mapping[str, Any]
 
@@ -67,6 +68,10 @@ def _damage(report: Document, check: Document) -> Iterator[TimelineEvent]:
         yield TimelineEvent(details["lost_from_s"], node, "acknowledges the first write that is later lost")
         if details["lost_until_s"] > details["lost_from_s"]:
             yield TimelineEvent(details["lost_until_s"], "", "the last of the lost writes is acknowledged")
+    elif is_about_connections(check):
+        yield TimelineEvent(details["from_s"], "", "new connections begin to fail")
+        ending = "commit again" if details["ended"] else "are still failing when the workload ends"
+        yield TimelineEvent(details["until_s"], "", f"new connections {ending}")
     elif check["name"] == "outage" and "from_s" in details:
         yield TimelineEvent(details["from_s"], "", "the outage begins")
         ending = (

@@ -27,6 +27,7 @@ from outlast.clock import now_ns
 from outlast.errors import ConfigError
 from outlast.history.op import NONE, Outcome
 from outlast.history.recorder import Recorder
+from outlast.plugins.postgres.clients._connection_probe import probing_connections
 from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import OwnProgram
@@ -102,7 +103,7 @@ class ProgramWorker:
 
     def run(self) -> None:
         """Start the program, listen, and note how it ended; again when it is one that is started again."""
-        try:
+        with probing_connections(self._config), self._recorder:
             while True:
                 code, last = self._once()
                 if not self._workload.restarts or self._stopped:
@@ -117,8 +118,6 @@ class ProgramWorker:
                 self._note(_LIFE, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
             elif not self._stopped:
                 self._log(f"exited with code {code}: {last}")
-        finally:
-            self._recorder.close()
 
     def _once(self) -> tuple[int, str]:
         """Run the program once; returns its exit code and its last words."""

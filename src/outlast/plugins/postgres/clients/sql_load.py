@@ -51,15 +51,18 @@ def _no_servers(workload: SendsSql, spec: ClusterSpec) -> UnavailableError:
     )
 
 
-async def create_tables(workload: SendsSql, cluster: Cluster) -> None:
-    """Run a workload's set-up on the primary. Raises ClusterError, or UnavailableError for a missing extension."""
+async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequence[str] = ()) -> None:
+    """Run a workload's set-up on the primary, or other statements instead.
+
+    Raises ClusterError, or UnavailableError for a missing extension.
+    """
     assert isinstance(cluster, HasServers)
     primary = (await cluster.view()).primary
     if primary is None:
         raise ClusterError("cannot create the workload's tables: no node accepts writes")
     database, user = cluster.spec.database, cluster.spec.user
     try:
-        if isinstance(workload, NeedsSuperuser):
+        if isinstance(workload, NeedsSuperuser) and not statements:
             above = await cluster.connect(primary, database=database, timeout_s=scaled(SETUP_TIMEOUT_S))
             async with above:
                 await _execute(above, workload.superuser_setup)
@@ -67,7 +70,7 @@ async def create_tables(workload: SendsSql, cluster: Cluster) -> None:
             primary, database=database, user=user, timeout_s=scaled(SETUP_TIMEOUT_S)
         )
         async with connection:
-            await _execute(connection, workload.setup)
+            await _execute(connection, statements or workload.setup)
     except psycopg.errors.FeatureNotSupported as error:  # an extension that this PostgreSQL comes without
         raise UnavailableError(
             f"the workload {workload.name} requires a feature that is not available on {primary}: "

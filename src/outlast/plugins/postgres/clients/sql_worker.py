@@ -27,6 +27,7 @@ from outlast.clock import now_ns
 from outlast.errors import ConfigError
 from outlast.history.op import NEVER, Outcome
 from outlast.history.recorder import Recorder
+from outlast.plugins.postgres.clients._connection_probe import probing_connections
 from outlast.plugins.postgres.clients.endpoints import endpoints
 from outlast.plugins.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
@@ -107,8 +108,9 @@ class SqlWorker:
     def run(self) -> None:
         """Run to the end of the config's time. Whatever was sent is on record whenever this process dies."""
         try:
-            self._load()
-            self._drain()
+            with probing_connections(self._config):
+                self._load()
+                self._drain()
         finally:
             self._recorder.close()
 

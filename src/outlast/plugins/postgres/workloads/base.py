@@ -6,6 +6,7 @@ Worker processes import this module, so the methods that only the runner calls i
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from outlast.errors import ConfigError, UnavailableError
@@ -85,6 +86,17 @@ class SqlWorkload(Workload):
         from outlast.plugins.postgres.clients.sql_load import sql_configs
 
         return await sql_configs(self, context, spec, base)
+
+    async def _with_connection_probe(
+        self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
+    ) -> WorkerConfig:
+        """Create the connection probe's table, and return the first writer with the probe's settings."""
+        from outlast.plugins.postgres.clients._connection_probe import SETUP
+        from outlast.plugins.postgres.clients.sql_load import create_tables
+
+        await create_tables(self, context.cluster, SETUP)
+        dsns = list(dict.fromkeys(writer.dsn for writer in writers))
+        return replace(writers[0], probe_dsns=dsns, probe_timeout_s=spec.timeouts.get("connect") or 0.0)
 
     def worker(self, config: WorkerConfig) -> Worker:
         """Return a worker for single statements or for transactions."""

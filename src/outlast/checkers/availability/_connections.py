@@ -1,0 +1,132 @@
+"""Downtime as a new connection sees it. One session that survives can hide this from the workload."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from outlast.checkers.base import Evidence, Finding, Verdict, worst
+from outlast.checkers.durability.writes import seconds_in
+from outlast.history._connections import ConnectionAttempt
+from outlast.history.history import JSON, History
+from outlast.history.wording import seconds_beside
+from outlast.units import NS_PER_S
+
+NEW_CONNECTIONS: Final = "new_connections"
+"""True in the details of the outage check's first evidence when the check's value is ``connect_outage_s``."""
+
+SAME_OUTAGE_S: Final = 1.0
+"""The workload measures more precisely, so its figure stands unless the probe's is longer by this much."""
+
+
+class ConnectGap(NamedTuple):
+    """A period in which no new connection committed. error: the most frequent one, or "" if none failed."""
+
+    start_ns: int
+    end_ns: int
+    ended: bool
+    error: str = ""
+
+    @property
+    def seconds(self) -> float:
+        """Its length."""
+        return round((self.end_ns - self.start_ns) / NS_PER_S, 6)
+
+
+def unmeasured_reason(history: History) -> str:
+    """Return why the attempts of a run's probe prove nothing, or ""."""
+    attempts = history.connections
+    if broken := [attempt for attempt in attempts if attempt.outcome == "probe-failed"]:
+        return f"Outlast's connection probe failed: {broken[0].error}"
+    if attempts and all(attempt.outcome != "committed" for attempt in attempts):
+        return f"no new connection could commit at any time while the workload ran: {usual_error(attempts)}"
+    return ""
+
+
+def usual_error(attempts: Sequence[ConnectionAttempt]) -> str:
+    """Return the most frequent error of some attempts, or ""."""
+    errors = Counter(attempt.error for attempt in attempts if attempt.error)
+    return errors.most_common(1)[0][0] if errors else ""
+
+
+def longest_connect_gap(history: History) -> ConnectGap | None:
+    """Return the longest period in which no new connection committed; None if that was not measured."""
+    if not history.connections or unmeasured_reason(history):
+        return None
+    return max(_counted_gaps(history), key=lambda gap: gap.seconds)
+
+
+def _counted_gaps(history: History) -> list[ConnectGap]:
+    """Return the gaps from the first fault to the workload's end, as for writes. There is always one."""
+    begin_ns = max(history.start_ns, min((fault.started_ns for fault in history.faults), default=0))
+    return [ConnectGap(begin_ns, begin_ns, True)] + [
+        gap._replace(start_ns=max(gap.start_ns, begin_ns))
+        for gap in _gaps(history)
+        if gap.end_ns > begin_ns and gap.start_ns < history.end_ns
+    ]
+
+
+def _gaps(history: History) -> Iterator[ConnectGap]:
+    """Yield the time from the first attempt after each commit to the next commit.
+
+    The probe's pause before the attempt that succeeded is deducted: the route may have worked throughout it.
+    """
+    failed: list[ConnectionAttempt] = []
+    committed_ns = 0
+    for attempt in history.connections:
+        if attempt.outcome == "committed":
+            first, last = (failed[0], failed[-1]) if failed else (attempt, attempt)
+            end_ns = attempt.end_ns - (attempt.start_ns - last.start_ns)
+            yield ConnectGap(first.start_ns, end_ns, True, usual_error(failed))
+            failed, committed_ns = [], attempt.end_ns
+        elif attempt.start_ns >= committed_ns:
+            failed.append(attempt)
+    if failed:
+        yield ConnectGap(
+            failed[0].start_ns, min(failed[-1].end_ns, history.end_ns), False, usual_error(failed)
+        )
+
+
+def with_new_connections(writes: Finding, history: History, limit: float | None) -> Finding:
+    """Return the finding on the workload's downtime, or one on new connections if those fared worse."""
+    if not history.connections or writes.verdict is Verdict.INVALID:
+        return writes
+    if reason := unmeasured_reason(history):
+        return _undecided(writes, reason)
+    gaps = _counted_gaps(history)
+    gap, finding = max(gaps, key=lambda gap: gap.seconds), writes
+    is_too_long = limit is not None and gap.seconds > limit
+    is_longer = isinstance(writes.value, int | float) and gap.seconds > writes.value + SAME_OUTAGE_S
+    if is_longer or (is_too_long and writes.verdict is not Verdict.FAIL):
+        still = "" if gap.ended else ", and still could not when the workload ended"
+        finding = replace(
+            writes,
+            verdict=Verdict.FAIL if is_too_long else writes.verdict,
+            summary=f"new connections could not commit for {seconds_beside(gap.seconds, limit)}{still}; "
+            f"in the workload's sessions: {writes.summary}",
+            value=gap.seconds,
+            evidence=(_evidence(gap, history), *writes.evidence),
+        )
+    if finding.verdict is Verdict.PASS and not gaps[-1].ended:
+        return _undecided(finding, "the full length of the last outage of new connections is unknown")
+    return finding
+
+
+def _undecided(finding: Finding, reason: str) -> Finding:
+    verdict = worst((finding.verdict, Verdict.UNKNOWN))
+    return replace(finding, verdict=verdict, summary=f"{finding.summary}; {reason}")
+
+
+def _evidence(gap: ConnectGap, history: History) -> Evidence:
+    from_s, until_s = (round(seconds_in(history, at_ns), 6) for at_ns in (gap.start_ns, gap.end_ns))
+    message = f"no new connection could commit from {from_s:.1f} s to {until_s:.1f} s"
+    details: dict[str, JSON] = {
+        NEW_CONNECTIONS: True,
+        "ended": gap.ended,
+        "from_s": from_s,
+        "until_s": until_s,
+        "error": gap.error or None,
+    }
+    return Evidence(f"{message}: {gap.error}" if gap.error else message, (), details)

@@ -1,0 +1,75 @@
+"""The connection probe's record. The probe appends one JSON array a line, so a kill loses no finished attempt."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Final, Literal, NamedTuple
+
+from outlast.errors import HistoryError
+
+CONNECTIONS_FILE: Final = "connections.jsonl"
+
+AttemptOutcome = Literal["committed", "refused", "unanswered", "probe-failed"]
+
+
+class ConnectionAttempt(NamedTuple):
+    """One attempt to open a connection through the route and commit on it.
+
+    Attributes:
+        start_ns: When it began, monotonic.
+        end_ns: When it committed, failed or was abandoned.
+        outcome: ``refused`` if the login or the write returned an error. ``probe-failed`` is a defect of the probe.
+        error: The reason, unless it committed.
+    """
+
+    start_ns: int
+    end_ns: int
+    outcome: AttemptOutcome
+    error: str = ""
+
+    def line(self) -> str:
+        """Return it as a line of the file."""
+        return json.dumps(self) + "\n"
+
+
+def read_attempts(folder: Path) -> tuple[ConnectionAttempt, ...]:
+    """Return a run's attempts in the order of their starts; () if it had no probe. Raises HistoryError."""
+    return tuple(sorted(_read(folder / CONNECTIONS_FILE, 0)[0]))
+
+
+class ConnectionWatch:
+    """Follows the record of a running probe.
+
+    Attributes:
+        commits: How many attempts have committed.
+        failing_since_ns: The start of the first attempt that has failed since the last commit, or 0.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._path = folder / CONNECTIONS_FILE
+        self._offset = 0
+        self.commits = 0
+        self.failing_since_ns = 0
+
+    def refreshed(self) -> ConnectionWatch:
+        """Read the new attempts, and return itself. Raises HistoryError."""
+        attempts, self._offset = _read(self._path, self._offset)
+        for attempt in attempts:
+            if attempt.outcome == "committed":
+                self.commits, self.failing_since_ns = self.commits + 1, 0
+            elif self.commits:
+                self.failing_since_ns = min(self.failing_since_ns or attempt.start_ns, attempt.start_ns)
+        return self
+
+
+def _read(path: Path, offset: int) -> tuple[list[ConnectionAttempt], int]:
+    try:
+        with path.open("rb") as file:
+            file.seek(offset)
+            *lines, unfinished = file.read().split(b"\n")
+            return [ConnectionAttempt(*json.loads(line)) for line in lines], file.tell() - len(unfinished)
+    except FileNotFoundError:
+        return [], offset
+    except (OSError, ValueError, TypeError) as error:
+        raise HistoryError(f"cannot read the connection attempts: {error}", file=str(path)) from error

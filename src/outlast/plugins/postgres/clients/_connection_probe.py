@@ -1,0 +1,225 @@
+"""Opens a new connection through the route every second, and commits one row on it.
+
+It is a thread of a worker, because starting another interpreter would cost more CPU time than a drill's probing.
+
+Attempts overlap, so a connection that hangs never delays the discovery that the route works again. An attempt uses the
+host that committed last. If that fails, it tries the route's other hosts, all at once.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import select
+import threading
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Final
+
+from psycopg import OperationalError, pq
+
+from outlast.clock import now_ns
+from outlast.history._connections import CONNECTIONS_FILE, AttemptOutcome, ConnectionAttempt
+from outlast.history.op import NEVER
+from outlast.history.recorder import ERROR_CHARS_MAX
+from outlast.plugins.postgres.clients.endpoints import endpoints
+from outlast.plugins.postgres.clients.outcome import error_text
+from outlast.units import NS_PER_S
+from outlast.workloads.config import WorkerConfig
+
+SETUP: Final = (
+    "DROP TABLE IF EXISTS outlast_connections",
+    "CREATE TABLE outlast_connections (id bigint PRIMARY KEY)",
+)
+_INSERT: Final = b"INSERT INTO outlast_connections SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1)"
+"""A backend that waits for a synchronous standby outlives its client. It keeps this lock, so that later attempts return
+at once instead of using up the server's connection slots."""
+_WITHOUT_TABLE: Final = b"SELECT txid_current()"
+"""Also commits only on a primary. A table that the user's program has dropped is not downtime."""
+_UNUSABLE_TABLE: Final = "42"
+"""The class of SQLSTATEs for missing objects and privileges."""
+
+RETRY_NS: Final = NS_PER_S // 2
+PATIENCE_NS: Final = 3 * RETRY_NS
+LONGER_WAITS: Final = (16, 4, 1)
+"""Every nth attempt since a commit waits n times as long. A slow login succeeds, and at most 8 attempts are open."""
+DRAIN_NS: Final = 3 * NS_PER_S
+"""How long a failing probe continues after the workload, whose clients may have been first to see the recovery."""
+_NO_ANSWER: Final = "no response"
+
+
+@dataclass(slots=True, eq=False)
+class _Session:
+    host: bytes
+    pgconn: pq.abc.PGconn
+    events: int = select.POLLOUT
+    statement: bytes = b""
+    result: pq.abc.PGresult | None = None
+
+
+@dataclass(slots=True, eq=False)
+class _Attempt:
+    start_ns: int
+    deadline_ns: int
+    untried: list[bytes]
+    sessions: list[_Session] = field(default_factory=list)
+    failures: dict[bytes, tuple[AttemptOutcome, str]] = field(default_factory=dict)
+
+
+@contextlib.contextmanager
+def probing_connections(config: WorkerConfig) -> Iterator[None]:
+    """Run the probe for a with block, if this worker is the one that has it."""
+    if not config.probe_dsns:
+        yield
+        return
+    with (Path(config.ops_folder).parent / CONNECTIONS_FILE).open("a", buffering=1, encoding="utf-8") as file:
+        probe = _Probe(config, lambda attempt: file.write(attempt.line()))
+        thread = threading.Thread(target=probe.run, name="connection probe")
+        thread.start()
+        try:
+            yield
+        finally:
+            probe.stop()
+            thread.join()
+
+
+class _Probe:
+    def __init__(self, config: WorkerConfig, record: Callable[[ConnectionAttempt], object]) -> None:
+        self._hosts = [
+            host.conninfo for dsn in config.probe_dsns for host in endpoints(replace(config, dsn=dsn)).hosts
+        ]
+        """The host that committed last comes first."""
+        self._record = record
+        self._period_ns = int(config.probe_period_s * NS_PER_S)
+        self._login_ns = int(config.probe_timeout_s * NS_PER_S) or NEVER
+        self._open: list[_Attempt] = []
+        self._has_table = True
+        self._has_committed = False
+        """Whether there was a commit since the newest attempt began."""
+        self._number = -1
+        self._due_ns = 0
+        self._end_ns = NEVER
+        self._stopped = threading.Event()
+
+    def stop(self) -> None:
+        self._end_ns = now_ns() + DRAIN_NS
+        self._stopped.set()
+
+    def run(self) -> None:
+        try:
+            while now_ns() < self._end_ns:
+                if self._has_committed and self._stopped.wait((self._due_ns - now_ns()) / NS_PER_S):
+                    break
+                if now_ns() >= self._due_ns:
+                    self._begin()
+                self._serve()
+            for attempt in list(self._open):
+                self._fail(attempt)
+        except Exception as error:  # silence would read as a route that never failed
+            self._record(ConnectionAttempt(now_ns(), now_ns(), "probe-failed", repr(error)))
+            raise
+
+    def _begin(self) -> None:
+        now = now_ns()
+        for overdue in [one for one in self._open if one.deadline_ns <= now]:
+            self._fail(overdue)
+        self._number = 0 if self._has_committed else self._number + 1
+        factor = next(n for n in LONGER_WAITS if self._number % n == 0)
+        count = 1 if self._has_committed else len(self._hosts)
+        attempt = _Attempt(now, now + factor * PATIENCE_NS, self._hosts[count:])
+        self._open.append(attempt)
+        self._has_committed, self._due_ns = False, now + RETRY_NS
+        self._connect(attempt, self._hosts[:count])
+
+    def _connect(self, attempt: _Attempt, hosts: list[bytes]) -> None:
+        sessions = [_Session(host, pq.PGconn.connect_start(host)) for host in hosts]
+        attempt.sessions += sessions
+        for session in sessions:
+            if session.pgconn.status == pq.ConnStatus.BAD:
+                self._close(attempt, session, "refused", session.pgconn.get_error_message())
+
+    def _serve(self) -> None:
+        """Wait until a socket is ready or the next attempt is due, and advance the sessions that are ready."""
+        poller = select.poll()
+        sessions = {one.pgconn.socket: (attempt, one) for attempt in self._open for one in attempt.sessions}
+        for fd, (_, session) in sessions.items():
+            poller.register(fd, session.events)
+        for fd, _ in poller.poll(max(0, self._due_ns - now_ns()) / 1e6):
+            attempt, session = sessions[fd]
+            try:
+                (self._read if session.statement else self._log_in)(attempt, session)
+            except OperationalError as error:
+                self._close(attempt, session, "refused", str(error))
+            if self._has_committed:
+                return
+
+    def _log_in(self, attempt: _Attempt, session: _Session) -> None:
+        status = session.pgconn.connect_poll()
+        if status == pq.PollingStatus.FAILED:
+            self._close(attempt, session, "refused", session.pgconn.get_error_message())
+        elif now_ns() - attempt.start_ns > self._login_ns:
+            self._close(
+                attempt, session, "unanswered", f"no connection within {self._login_ns / NS_PER_S:g} s"
+            )
+        elif status == pq.PollingStatus.OK:
+            self._send(session)
+        else:
+            session.events = select.POLLIN if status == pq.PollingStatus.READING else select.POLLOUT
+
+    def _send(self, session: _Session) -> None:
+        session.statement = _INSERT % now_ns() if self._has_table else _WITHOUT_TABLE
+        session.events, session.result = select.POLLIN, None
+        session.pgconn.send_query(session.statement)
+
+    def _read(self, attempt: _Attempt, session: _Session) -> None:
+        session.pgconn.consume_input()
+        while not session.pgconn.is_busy():
+            if (result := session.pgconn.get_result()) is None:
+                self._on_answer(attempt, session)
+                return
+            session.result = result
+
+    def _on_answer(self, attempt: _Attempt, session: _Session) -> None:
+        result = session.result
+        if result is None:
+            self._close(attempt, session, "refused", "the server returned an empty response")
+        elif result.status == pq.ExecStatus.FATAL_ERROR:
+            sqlstate, _, text = error_text(result)
+            if sqlstate.startswith(_UNUSABLE_TABLE) and session.statement != _WITHOUT_TABLE:
+                self._has_table = False
+                self._send(session)
+            else:
+                self._close(attempt, session, "refused", text)
+        elif result.command_tuples:
+            self._commit(attempt, session.host)
+        else:
+            self._close(attempt, session, "unanswered", "an earlier commit was still waiting")
+
+    def _commit(self, attempt: _Attempt, host: bytes) -> None:
+        now = now_ns()
+        for other in list(self._open):
+            (self._fail if other.start_ns < attempt.start_ns else self._drop)(other)
+        self._record(ConnectionAttempt(attempt.start_ns, now, "committed"))
+        self._hosts.sort(key=lambda other: other != host)
+        self._has_committed, self._due_ns = True, now + self._period_ns
+
+    def _close(self, attempt: _Attempt, session: _Session, outcome: AttemptOutcome, error: str) -> None:
+        session.pgconn.finish()
+        attempt.sessions.remove(session)
+        attempt.failures[session.host] = outcome, " ".join(error.split())[:ERROR_CHARS_MAX]
+        if attempt.untried:
+            hosts, attempt.untried = attempt.untried, []
+            self._connect(attempt, hosts)
+        elif not attempt.sessions:
+            self._fail(attempt)
+
+    def _fail(self, attempt: _Attempt) -> None:
+        """Record how the last primary failed. The other hosts mostly report that they are standbys."""
+        outcome, error = attempt.failures.get(self._hosts[0], ("unanswered", _NO_ANSWER))
+        self._record(ConnectionAttempt(attempt.start_ns, now_ns(), outcome, error))
+        self._drop(attempt)
+
+    def _drop(self, attempt: _Attempt) -> None:
+        for session in attempt.sessions:
+            session.pgconn.finish()
+        self._open.remove(attempt)
