@@ -16,6 +16,6 @@ CHECKS: Final = (
         awaited=True,
         symptom="node-behind",
     ),
-    CheckDefinition("experiment", slowed=Slowed.EVENTS),
+    CheckDefinition("experiment", slowed=Slowed.WAITS),
     CheckDefinition("expected_finding", slowed=Slowed.EVENTS),
 )

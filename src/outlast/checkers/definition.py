@@ -124,7 +124,10 @@ class Slowed(Enum):
     ERRORS = auto()
     """The number of operations that failed."""
     EVENTS = auto()
-    """Something that one delay can cause, such as a promotion."""
+    """Something that one delay can cause, such as a promotion. Overload excuses it only if the check is ``awaited``,
+    or if its symptom is a failover: nothing else can be weighed."""
+    WAITS = auto()
+    """Steps that Outlast waits for, with timeouts that it extends on a slow machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,7 +142,7 @@ class CheckDefinition:
         own_ops: Whether it reads only its workload's operations, so that other workloads can share the drill.
         finding: Its checker's name, if that differs from its own.
         title: The heading of its finding in the HTML report.
-        slowed: How overload can make it fail. Such a failure on an overloaded machine is ``invalid``.
+        slowed: How overload can make it fail. A failure that the measured delays explain is ``invalid``.
         awaited: Whether it fails without a figure when a node has not come back in time.
         late_anomalies: The anomalies that lateness alone can cause, in a check that is otherwise never slowed.
         symptom: What a failure looks like, which selects the log rules that may explain it.

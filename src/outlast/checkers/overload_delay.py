@@ -10,6 +10,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from outlast import pace
+from outlast.checkers.availability.rejoin import last_healing_ns
 from outlast.checkers.base import Finding
 from outlast.checkers.definition import Slowed, definition_of
 from outlast.history.history import History
@@ -29,6 +31,9 @@ WORK_S_MIN: Final = 0.25
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
+_SHORTEST_TIMEOUT_SHARE: Final = 0.25
+"""Of the outage that a manager's timeouts allow: about the shortest silence that can cost a primary its role."""
+_NOT_WEIGHED: Final = "no measured delay accounts for it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,17 +71,33 @@ class Overload:
         return max(work_s, WORK_S_MIN) * (slowdown - 1) + self.stalled_s()
 
 
-def unexplained(finding: Finding, overload: Overload, history: History | None, unsent: float = 0.0) -> str:
-    """Return why overload cannot have caused a failed finding; "" if it can, or if the margin is not known.
+def unexplained(
+    finding: Finding,
+    overload: Overload,
+    history: History | None,
+    unsent: float = 0.0,
+    model_s: float | None = None,
+) -> str:
+    """Return why overload does not explain a failed finding; "" only if the measured delays account for it.
 
-    history: of the run, without which only times and throughput are weighed. unsent: the share of ops that overload
-    kept from being sent.
+    Args:
+        finding: One that failed.
+        overload: The delays in its time.
+        history: The run. Without it, only times, throughput and Outlast's own waits can be weighed.
+        unsent: The share of operations that overload kept from being sent.
+        model_s: The outage that the manager's timeouts allow. Without it, promotions cannot be weighed.
     """
     check, margin = definition_of(finding.name), finding.margin
     if finding.evidence and finding.evidence[0].details.get("ended") is False:
         return "the outage never ended"
-    if margin is None or not isinstance(finding.limit, int | float):
-        return _never_back(overload, history) if check.awaited and history is not None else ""
+    if check.slowed is Slowed.WAITS:
+        return _waited_enough(finding, overload)
+    if check.symptom == "failover" and history is not None and model_s:
+        return _promotions(finding, overload, history, model_s)
+    if margin is None and check.awaited and history is not None:
+        return _never_back(overload, history)
+    if margin is None or margin > 0 or not isinstance(finding.limit, int | float):
+        return _NOT_WEIGHED
     missed, limit = -margin, float(finding.limit)
     if check.slowed is Slowed.RATE:
         slowdown = overload.slowdown()
@@ -86,18 +107,63 @@ def unexplained(finding: Finding, overload: Overload, history: History | None, u
             else ""
         )
     if check.slowed in (Slowed.SHARE, Slowed.ERRORS):
-        return "" if history is None else _too_many_failed(finding, missed, overload, history, unsent)
+        return (
+            _NOT_WEIGHED if history is None else _too_many_failed(finding, missed, overload, history, unsent)
+        )
     if check.slowed is Slowed.TIMERS:
         delay_s = overload.delay_s(min(limit, FAILOVER_WORK_S), limit + missed, WAKING_SLOWDOWN_MAX)
     elif check.slowed is Slowed.WORK:
         delay_s = overload.delay_s(min(limit, RECOVERY_WORK_S), limit + missed, SLOWDOWN_MAX)
     else:
-        return ""
+        return _NOT_WEIGHED
     return (
         f"it accounts for at most {delay_s:.1f} s of the {missed:.1f} s over the limit"
         if missed > delay_s
         else ""
     )
+
+
+def _promotions(finding: Finding, overload: Overload, history: History, model_s: float) -> str:
+    """Weigh a missing or an unwanted promotion: the delay must carry a fault's length across the manager's timeouts."""
+    delay_s = overload.delay_s(FAILOVER_WORK_S, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX)
+    shortest_s = model_s * _SHORTEST_TIMEOUT_SHARE
+    lengths_s = [
+        ((fault.healing_ns or fault.end_ns or history.end_ns) - fault.started_ns) / NS_PER_S
+        for fault in history.faults
+    ]
+    if finding.at_least:
+        if any(shortest_s - FAILOVER_WORK_S <= length_s <= model_s + delay_s for length_s in lengths_s):
+            return ""
+        return f"it can delay a failover by at most {delay_s:.1f} s"
+    primaries = [seen for seen in history.observations if seen.source == "node" and seen.role == "primary"]
+    first = min(primaries, key=lambda seen: seen.at_ns).node if primaries else ""
+    if finding.name == "unplanned_promotions":
+        lengths_s = []
+    elif not finding.limit and any(
+        first in fault.targets and length_s > model_s
+        for fault, length_s in zip(history.faults, lengths_s, strict=True)
+    ):
+        return f"the fault on {first} outlasted the cluster's timeouts"
+    if max((length_s for length_s in lengths_s if length_s <= model_s), default=0.0) + delay_s >= shortest_s:
+        return ""
+    return f"a delay of at most {delay_s:.1f} s is too short to cause a failover"
+
+
+def _waited_enough(finding: Finding, overload: Overload) -> str:
+    """Weigh the slowdown against the factor by which Outlast had already extended its timeouts.
+
+    A count that fell short, without evidence of a step that failed, means that the time ran out before the last steps.
+    """
+    slowdown = overload.slowdown(FAILOVER_WORK_S) + overload.stalled_s() / FAILOVER_WORK_S
+    if (
+        isinstance(finding.value, int | float)
+        and isinstance(finding.limit, int | float)
+        and not finding.evidence
+    ):
+        is_explained = (finding.value + 1) * slowdown > finding.limit
+    else:
+        is_explained = slowdown > pace.factor()
+    return "" if is_explained else f"it accounts for a slowdown of at most {slowdown:.1f}×; {pace.describe()}"
 
 
 def _too_many_failed(
@@ -106,7 +172,7 @@ def _too_many_failed(
     """Weigh failed ops against those that went unsent, and those that fall into one prolonged outage per fault."""
     load_s = (history.end_ns - history.start_ns) / NS_PER_S
     if load_s <= 0 or not len(history.ops):
-        return ""
+        return _NOT_WEIGHED
     check, work_s = definition_of(finding.name), FAILOVER_WORK_S
     includes_failovers = check.slowed is Slowed.SHARE and check.limit and check.limit.includes_detection
     if includes_failovers and isinstance(finding.limit, int | float):
@@ -122,8 +188,10 @@ def _too_many_failed(
 
 
 def _never_back(overload: Overload, history: History) -> str:
-    """Weigh the wait after the load against the time that a recovery takes on a machine so slow."""
-    waiting = Overload(overload.lateness, history.end_ns, overload.until_ns)
+    """Weigh the wait since the last fault ended against the time that a recovery takes on a machine so slow."""
+    waiting = Overload(
+        overload.lateness, last_healing_ns(history.faults) or history.end_ns, overload.until_ns
+    )
     waited_s = (waiting.until_ns - waiting.since_ns) / NS_PER_S
     needed_s = RECOVERY_WORK_S + waiting.delay_s(RECOVERY_WORK_S, waited_s, WAKING_SLOWDOWN_MAX)
     return (

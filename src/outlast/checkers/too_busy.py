@@ -1,7 +1,8 @@
 """Was this machine too busy to judge by time? A verdict that our own slowness may have made is none.
 
 It is never an excuse for what no slowness can do: a lost write, two writers, tables that differ. Nor does it excuse
-a limit that was missed by more than the measured delays account for (``overload_delay``).
+a limit that was missed by more than the measured delays account for, or a failure that cannot be weighed against them
+(``overload_delay``).
 """
 
 from __future__ import annotations
@@ -94,11 +95,13 @@ def excused(
     faults: tuple[FaultRecord, ...],
     start_ns: int,
     history: History | None = None,
+    model_s: float | None = None,
 ) -> Finding:
     """Return ``invalid`` for a finding on time that does not pass, if overload can have caused that; else the finding.
 
     start_ns: of the load, from which a finding that names a time counts; any other is on the whole time watched.
     history: of the run, to weigh failed ops and the wait for recovery.
+    model_s: the outage that the manager's timeouts allow, to weigh promotions.
     """
     if lateness is None or not lateness.samples or finding.verdict not in (Verdict.FAIL, Verdict.UNKNOWN):
         return finding
@@ -121,8 +124,9 @@ def excused(
         return finding
     if finding.verdict is Verdict.FAIL:
         overload = Overload(lateness, since_ns, until_ns, _is_starved(faults, since_ns, until_ns))
-        if why := unexplained(finding, overload, history, 0.0 if history is None else unsent_share(history)):
-            return replace(finding, summary=f"{finding.summary}; overload is not the cause: {why}")
+        unsent = 0.0 if history is None else unsent_share(history)
+        if why := unexplained(finding, overload, history, unsent, model_s):
+            return replace(finding, summary=f"{finding.summary}; overload does not explain this: {why}")
     return replace(finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}")
 
 

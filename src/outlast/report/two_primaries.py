@@ -52,7 +52,7 @@ class TwoPrimaries:
         if other in self.synchronous:
             why = f"commits on {other} had to wait for a synchronous standby"
         else:
-            why = f"{other} did not wait for a standby, so any client connected to it could have committed writes"
+            why = f"{other} did not always wait for a standby, so its clients could have committed writes"
         return f"{text}; only {self.committed[0]} acknowledged writes; {why}"
 
     def to_document(self) -> dict[str, JSON]:

@@ -3,35 +3,45 @@
 from __future__ import annotations
 
 import logging
-from collections import ChainMap
+from collections import ChainMap, Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
+from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
 from outlast.checkers.base import Finding
 from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.checkers.causes.rules import CauseFile, CauseRule
+from outlast.checkers.causes.rules import CauseFile, CauseRule, LinePattern
 from outlast.clock import now_ns
 from outlast.config.document import read_document
+from outlast.config.stored import stored_cluster
 from outlast.errors import ConfigError
 from outlast.history.cluster_logs import LOG_RULES
 from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
+from outlast.run.differences import rendered_cluster
 from outlast.run.said import what_was_said
 from outlast.run.setting_changes import with_setting_change
 from outlast.systems.base import Cluster, Role
 from outlast.systems.registry import SYSTEMS
 from outlast.systems.service import SERVICES
 
+_SWITCHES: Final = {"true": "on", "yes": "on", "false": "off", "no": "off"}
+
+
+@cache
+def _files_of(system: str) -> tuple[CauseFile, ...]:
+    return tuple(map(_read, SYSTEMS[system].log_rules())) if system in SYSTEMS else ()
+
 
 @cache
 def rules_of(system: str) -> tuple[CauseRule, ...]:
     """Return a system's rules in the order in which they are tried; none for a system that is not installed."""
-    files = [_read(path) for path in SYSTEMS[system].log_rules()] if system in SYSTEMS else []
+    files = _files_of(system)
     remedies = ChainMap(*(dict(file.remedies) for file in files))
     changes = ChainMap(*(dict(file.changes) for file in files))
     advised = (
@@ -44,13 +54,42 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
 
 def diagnostician_for(document: RunDocument) -> Diagnostician:
     """Return what names the causes of a run's findings."""
-    settings = dict(_flattened(document.cluster)) | {"route": str(document.notes.get("route") or "")}
+    system = _logging_system(document.system, document.notes)
+    settings, is_complete = _settings(document)
     return Diagnostician(
-        _rules_for(document.system, document.notes),
-        settings,
+        rules_of(system),
+        settings
+        | dict(_flattened({"route": document.notes.get("route") or "", "version": dict(document.versions)})),
         dict(_kinds(document.cluster)),
         lambda finding, rule: with_setting_change(finding, rule, document),
+        _steps_of(system),
+        is_complete,
     )
+
+
+def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
+    """Return a run's settings, with the defaults of its programs, and whether all of them are known."""
+    settings = dict(_flattened(document.cluster))
+    counts = Counter(
+        f"count.{member.get('kind', key)}"
+        for key in ("nodes", "dcs", "services")
+        for member in _members(document.cluster, key)
+    )
+    settings |= _flattened(dict(counts))
+    if document.system not in SYSTEMS:
+        # Of an attached cluster only these were read, and "off" also stands for an unknown synchronous mode.
+        return {
+            name: settings[name] for name in ("sync", "count.nodes") if settings.get(name, "off") != "off"
+        }, False
+    try:
+        spec = stored_cluster(document.cluster, document.name)
+        for program in rendered_cluster(spec, [service.name for service in spec.services]):
+            values = {**program.table.defaults, **program.values}
+            settings |= _flattened(values, f"{program.table.program.lower()}.")
+    except Exception as error:  # noqa: BLE001 - a stored run is also checked where its programs are not installed
+        logging.getLogger(__name__).debug("cannot render the settings of %s: %r", document.name, error)
+        return settings, False
+    return settings, True
 
 
 def logged_lines(
@@ -64,7 +103,8 @@ def logged_lines(
 
     notes: those of the run, which may name another system's log rules.
     """
-    rules = _rules_for(cluster.spec.system, notes or {})
+    system = _logging_system(cluster.spec.system, notes or {})
+    rules = [*rules_of(system), CauseRule("steps", (), "", tuple(_steps_of(system).values()))]
     lines = what_was_said(cluster, start_ns, now_ns(), rules=rules, faults=faults)
     return tuple(sorted([*lines, *waits], key=lambda line: line.at_ns))
 
@@ -87,18 +127,25 @@ def explained_again(
     return {**stored, "cause": cause.to_document() if cause else None}
 
 
-def _rules_for(system: str, notes: Mapping[str, JSON]) -> tuple[CauseRule, ...]:
-    return rules_of(str(notes.get(LOG_RULES) or system))
+def _logging_system(system: str, notes: Mapping[str, JSON]) -> str:
+    return str(notes.get(LOG_RULES) or system)
+
+
+def _steps_of(system: str) -> dict[str, LinePattern]:
+    return {step: line for file in reversed(_files_of(system)) for step, line in file.steps.items()}
+
+
+def _members(cluster: Mapping[str, JSON], key: str) -> list[dict[str, JSON]]:
+    members = cluster.get(key)
+    return [member for member in members if isinstance(member, dict)] if isinstance(members, list) else []
 
 
 def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
     for key in ("dcs", "services"):
-        members = cluster.get(key)
-        for member in members if isinstance(members, list) else ():
-            if isinstance(member, dict):
-                kind = "dcs" if key == "dcs" else str(member.get("kind"))
-                is_proxy = key == "services" and kind in SERVICES and SERVICES[kind].role is Role.BALANCER
-                yield str(member.get("name")), "proxy" if is_proxy else kind
+        for member in _members(cluster, key):
+            kind = "dcs" if key == "dcs" else str(member.get("kind"))
+            is_proxy = key == "services" and kind in SERVICES and SERVICES[kind].role is Role.BALANCER
+            yield str(member.get("name")), "proxy" if is_proxy else kind
 
 
 def _read(path: Path) -> CauseFile:
@@ -119,7 +166,6 @@ def _flattened(settings: Mapping[str, JSON], prefix: str = "") -> Iterator[tuple
     for name, value in settings.items():
         if isinstance(value, dict):
             yield from _flattened(value, f"{prefix}{name}.")
-        elif isinstance(value, bool):
-            yield prefix + name, "on" if value else "off"
         elif value is not None:
-            yield prefix + name, str(value).lower()
+            text = str(value).lower()
+            yield prefix + name, _SWITCHES.get(text, text)

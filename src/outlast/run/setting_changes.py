@@ -55,6 +55,8 @@ def _advised(finding: Finding, cause: Cause, rule: CauseRule, document: RunDocum
         for remedy in system.remedies(spec, symptom):
             if any(key.rpartition(".")[2] in rule.changes for key in remedy.settings):
                 return replace(cause, change=SettingChange(dict(remedy.settings), remedy.cost))
+    if rule.remedy:  # if none of it is left, the cluster already follows it
+        return cause
     advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)
     return replace(cause, remedy=cause.remedy or advice)
 

@@ -84,7 +84,7 @@ def test_a_demotion_is_the_cause_only_on_the_primary_and_when_the_outage_begins(
 def test_without_a_rule_the_cause_is_not_identified_and_the_first_errors_are_shown() -> None:
     earlier = Said(s(3), "n1", "patroni", "ERROR: long before")
     cause = cause_of(outage(ECHO, earlier, Said(s(20), "n1", "postgresql", "[9] PANIC:  something new")))
-    assert (cause.rule, cause.sentence, cause.remedy) == (None, "cause not identified", None)
+    assert (cause.rule, cause.step, cause.remedy) == (None, "detection", None)
     assert [(line.at_s, line.times) for line in cause.lines] == [(20, 1), (21, 66)]
 
 
@@ -133,7 +133,10 @@ def test_every_system_has_rules_and_their_sentences_can_be_filled_in(system: str
     assert rules_of(system)
     for rule in rules_of(system):
         known = {"node", "outcome", *(name for pattern in rule.when for name in pattern.match.groupindex)}
-        fields = string.Formatter().parse(rule.cause + (rule.remedy or ""))
+        remedy = (
+            rule.remedy if isinstance(rule.remedy, str) else "".join(one.text for one in rule.remedy or ())
+        )
+        fields = string.Formatter().parse(rule.cause + remedy)
         assert {name for _, name, _, _ in fields if name is not None} <= known, rule.id
         assert rule.when, rule.id
 

@@ -55,7 +55,7 @@ def test_the_cause_is_named_with_its_lines_in_time_order(name: str) -> None:
 @pytest.mark.parametrize("later_s", [-600, 600])
 @pytest.mark.parametrize("name", [name for name, one in INCIDENTS.items() if one["finding"][0] == "outage"])
 def test_the_same_lines_at_another_time_do_not_explain_an_outage(name: str, later_s: float) -> None:
-    assert cause_of(INCIDENTS[name], later_s) == Cause()
+    assert cause_of(INCIDENTS[name], later_s).rule is None
 
 
 def test_an_etcd_that_ran_out_of_quota_earlier_explains_a_failover_that_never_came() -> None:
@@ -72,7 +72,7 @@ def test_an_etcd_that_ran_out_of_quota_earlier_explains_a_failover_that_never_ca
     }
     cause = cause_of(incident)
     assert (cause.rule, cause.permanent) == ("dcs-quota-exceeded", True)
-    assert cause_of(incident, 600) == Cause()
+    assert cause_of(incident, 600).rule is None
 
 
 @pytest.mark.parametrize(

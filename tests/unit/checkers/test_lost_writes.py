@@ -182,10 +182,7 @@ def test_what_every_node_lost_with_its_power_though_fsync_was_on_was_acknowledge
     """etcd#14370: a member alone acknowledges while it still writes its log."""
     found = power_lost("sync", synced=True, timeline=0, node="")
     assert found.summary.endswith("cause: before-sync (1)")
-    assert (
-        "fsync was on, but the commit was acknowledged before it reached the disk"
-        in found.evidence[0].message
-    )
+    assert "the commit was acknowledged before it reached the disk" in found.evidence[0].message
 
 
 def test_where_clients_know_no_timeline_a_loss_is_told_without_one_and_by_its_offset() -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from histories import Story, fault, refused, s, steady
+from histories import Story, fault, refused, s, seen, steady
 
 from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, Verdict
@@ -56,7 +56,7 @@ def test_an_outage_is_excused_as_far_as_the_work_in_it_can_be_slowed(
 
 def test_a_failure_on_a_busy_machine_says_how_much_overload_explains() -> None:
     summary = judged(outage(36, 26), busy(0.6)).summary
-    assert "overload is not the cause: it accounts for at most 3.0 s of the 10." in summary
+    assert "overload does not explain this: it accounts for at most 3.0 s of the 10." in summary
     assert TOO_BUSY not in summary
 
 
@@ -133,3 +133,33 @@ def test_ops_that_find_no_client_free_while_a_client_hangs_wait_for_the_database
     first = int(np.flatnonzero(ops.outcome == 0)[0])
     ops.invoke_ns[first], ops.complete_ns[first] = s(-1), s(11)
     assert unsent_share(history) == 0
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "limit", "fault_s", "share", "verdict"),
+    [
+        ("leader_changes", 0, 1, 25, 0.9, INVALID),
+        ("leader_changes", 0, 1, 45, 0.9, FAIL),
+        ("leader_changes", 0, 1, 2, 0.9, FAIL),
+        ("promotions", 1, 0, 5, 0.9, INVALID),
+        ("promotions", 1, 0, 1, 0.55, FAIL),
+        ("promotions", 1, 0, 30, 0.9, FAIL),
+        ("unplanned_promotions", 1, 0, 20, 0.9, INVALID),
+        ("unplanned_promotions", 1, 0, 20, 0.55, FAIL),
+    ],
+)
+def test_promotions_are_weighed_against_the_fault_and_the_managers_timeouts(
+    name: str, value: int, limit: int, fault_s: float, share: float, verdict: Verdict
+) -> None:
+    faults = (replace(fault(3), healed_ns=s(3 + fault_s)),)
+    history = replace(RUN, faults=faults, observations=(seen(0, "n1", "primary", 1),))
+    finding = Finding(name, FAIL, "", value, limit, at_least=limit > 0)
+    assert excused(finding, busy(share), faults, history.start_ns, history, model_s=26).verdict is verdict
+
+
+@pytest.mark.parametrize(("factor", "verdict"), [(2.0, INVALID), (6.0, FAIL)])
+def test_a_timeout_is_excused_only_if_the_slowdown_exceeds_its_extension(
+    monkeypatch: pytest.MonkeyPatch, factor: float, verdict: Verdict
+) -> None:
+    monkeypatch.setattr("outlast.pace.factor", lambda: factor)
+    assert judged(Finding("experiment", FAIL, "timed out"), busy(0.75)).verdict is verdict

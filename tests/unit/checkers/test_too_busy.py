@@ -36,7 +36,7 @@ OUT = Story([*steady(0, 3), *refused(3, 9), *steady(9, 10, start=100)], faults=[
 
 
 def judged(finding: Finding, lateness: Lateness | None) -> Finding:
-    return excused(finding, lateness, OUT.faults, OUT.start_ns)
+    return excused(finding, lateness, OUT.faults, OUT.start_ns, OUT)
 
 
 def test_an_outage_over_its_limit_on_a_busy_machine_is_invalid_with_the_figures() -> None:
@@ -61,6 +61,11 @@ def test_a_load_that_fills_the_cores_around_an_outage_does_not_excuse_it() -> No
     assert judged(Outage(limit=3).check(OUT, 0), own_load).verdict is Verdict.FAIL
 
 
+def test_overload_leaves_the_differences_check_alone() -> None:
+    unknown = Finding("differences", Verdict.UNKNOWN, "the lab differs from your files")
+    assert judged(unknown, BUSY) == unknown
+
+
 def test_what_passes_is_as_it_is() -> None:
     assert judged(Outage(limit=30).check(OUT, 0), BUSY).verdict is Verdict.PASS
 
@@ -77,14 +82,13 @@ def test_nodes_that_only_came_back_too_late_are_excused() -> None:
     assert judged(replace(late, anomalies={"missing": 1, "different": 1}), BUSY).verdict is Verdict.FAIL
 
 
-BY_TIME = """availability command_outage experiment expected_finding failovers leader_changes nodes_healthy outage
-read_errors reconnect recovery rejoin replay_lag stale_reads success throughput promotions unplanned_promotions
-validations writable_again write_errors"""
+BY_TIME = """availability command_outage expected_finding leader_changes outage read_errors reconnect replay_lag
+stale_reads success throughput promotions unplanned_promotions writable_again write_errors"""
 
 
 @pytest.mark.parametrize("name", [*BY_TIME.split(), "rejoin_s", "detected_s"])
-def test_each_finding_by_time_is_excused(name: str) -> None:
-    assert judged(Finding(name, Verdict.FAIL, "too long"), BUSY).verdict is Verdict.INVALID
+def test_a_failure_that_cannot_be_weighed_is_not_excused(name: str) -> None:
+    assert judged(Finding(name, Verdict.FAIL, "too long"), BUSY).verdict is Verdict.FAIL
     assert judged(Finding(name, Verdict.UNKNOWN, "not seen"), BUSY).verdict is Verdict.INVALID
 
 

@@ -23,7 +23,17 @@ def test_tuples_enums_and_nested_values_survive_json():
 
 def test_keys_are_written_in_the_order_asked_for():
     document = document_of(RESULT, "label *cause name", name="other")
-    assert list(document) == ["label", "rule", "sentence", "lines", "remedy", "permanent", "change", "name"]
+    assert list(document) == [
+        "label",
+        "rule",
+        "sentence",
+        "lines",
+        "remedy",
+        "permanent",
+        "change",
+        "step",
+        "name",
+    ]
     assert (document["label"], document["name"]) == ("fail", "other")
 
 

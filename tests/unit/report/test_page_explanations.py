@@ -38,7 +38,7 @@ def test_lost_writes_are_divided_at_the_start_of_the_split_brain(tmp_path: Path)
     history = Story([*steady(0, 4), *new], values=[*range(15), *(row.value for row in new)]).history()
     text = text_of(history, tmp_path)
     assert "Of these, 20 fell in the split brain, and 5 came before" in text
-    assert "n1 kept accepting writes after it had been replaced, and " in text
+    assert "n1 accepted writes after it had been replaced, and " in text
     assert re.search("Applies to *the data loss and the split brain", text)
 
 
@@ -70,9 +70,9 @@ def test_a_fault_names_its_process_and_a_note_names_the_operator_action(tmp_path
 )
 def test_advice_on_synchronous_replication_names_the_systems_own_setting(system: str, own: str) -> None:
     advice = [
-        rule.remedy or ""
+        str(rule.remedy)
         for rule in rules_of(system)
-        if {"sync", "sync_standbys"} & set(rule.changes) or "sync=" in (rule.remedy or "")
+        if {"sync", "sync_standbys"} & set(rule.changes) or "sync=" in str(rule.remedy)
     ]
     assert advice
     assert [text for text in advice if not re.search(own, text)] == []

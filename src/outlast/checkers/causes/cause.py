@@ -46,6 +46,8 @@ class Cause(Documented):
         remedy: The setting that is known to help, None if there is none.
         permanent: Whether an overloaded machine cannot have produced this cause.
         change: The remedy as settings of this run's cluster, None if it has no such form. No run has verified it.
+        step: Without a rule, the step at which the failover stopped or that took longest, which the sentence then
+            describes: ``detection``, ``election``, ``promotion``, ``routing``, ``none`` if none began, or ``unknown``.
     """
 
     rule: str | None = None
@@ -54,10 +56,15 @@ class Cause(Documented):
     remedy: str | None = None
     permanent: bool = False
     change: SettingChange | None = None
+    step: str | None = None
 
     def text_lines(self) -> list[str]:
         """Return the sentence, the log lines and the remedy as lines of plain text."""
-        if self.rule is None:
+        if self.step:
+            heading = f"{NOT_IDENTIFIED}. {self.sentence}" + (
+                " The first notable log lines:" if self.lines else ""
+            )
+        elif self.rule is None:
             heading = self.sentence + ("; the first notable log lines:" if self.lines else "")
         else:
             heading = f"cause: {self.sentence}"

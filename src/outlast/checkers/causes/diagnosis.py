@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -10,9 +11,12 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes._settings import remedy_text, timer_s, value_of
+from outlast.checkers.causes._steps import failover_progress
 from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause, QuotedLine
 from outlast.checkers.causes.rules import CauseRule, LinePattern
 from outlast.checkers.causes.symptoms import Symptom, symptoms_of
+from outlast.checkers.definition import Slowed, definition_of
 from outlast.checkers.durability.writes import no_final_read, seconds_in
 from outlast.history.history import History, Said
 from outlast.history.op import NEVER
@@ -51,12 +55,16 @@ class Diagnostician:
         settings: Those of the cluster by dotted name, and the run's ``route``, as text.
         kinds: What the members that are not nodes are, by name: ``dcs``, ``monitor``, ``proxy``, …
         advise: Completes a finding that a rule has explained, with the change of settings to try.
+        steps: The line that shows each step of a failover as completed.
+        knows_settings: Whether a setting that is missing from ``settings`` is unset, as opposed to unknown.
     """
 
     rules: Sequence[CauseRule] = ()
     settings: Mapping[str, str] = field(default_factory=dict)
     kinds: Mapping[str, str] = field(default_factory=dict)
     advise: Callable[[Finding, CauseRule], Finding] | None = None
+    steps: Mapping[str, LinePattern] = field(default_factory=dict)
+    knows_settings: bool = True
 
     def explained(self, finding: Finding, history: History) -> Finding:
         """Return a finding with its cause, unless it passes."""
@@ -90,15 +98,32 @@ class Diagnostician:
             )
         for rule in self.rules:
             for search in searches:
-                if self._applies(rule, search.symptom) and (cause := search.proved(rule, history)):
+                if self._applies(rule, search.symptom) and (
+                    cause := self._proved(rule, search, finding, history)
+                ):
                     return cause
-        return Cause(lines=_quoted(_notable(history, symptoms), history))
+        cause = Cause()
+        if searches:
+            logged_ns = {step: searches[0].moment_ns(pattern) for step, pattern in self.steps.items()}
+            cause = failover_progress(symptoms[0], history, logged_ns)
+        return replace(cause, lines=_quoted(_notable(history, symptoms), history))
+
+    def _proved(self, rule: CauseRule, search: _Search, finding: Finding, history: History) -> Cause | None:
+        remedy = remedy_text(rule.remedy, self.settings, is_complete=self.knows_settings)
+        if (cause := search.proved(rule, remedy, history)) is None:
+            return None
+        wait_s = max(timer_s(rule.timer, self.settings), search.waited_s(rule))
+        is_by_timer = wait_s > 0 and wait_s >= _allowed_wait_s(finding, search.symptom, history)
+        return replace(cause, permanent=cause.permanent or is_by_timer)
 
     def _applies(self, rule: CauseRule, symptom: Symptom) -> bool:
         return (
             symptom.kind in rule.explains
             and (not rule.facts or not symptom.facts.isdisjoint(rule.facts))
-            and all(wanted.fullmatch(self.settings.get(name, "")) for name, wanted in rule.settings.items())
+            and all(
+                wanted.fullmatch(value_of(name, self.settings) or "")
+                for name, wanted in rule.settings.items()
+            )
         )
 
 
@@ -110,7 +135,7 @@ class _Search:
     lines: Sequence[Said]
     kinds: Mapping[str, str]
 
-    def proved(self, rule: CauseRule, history: History) -> Cause | None:
+    def proved(self, rule: CauseRule, remedy: str | None, history: History) -> Cause | None:
         """Return the rule's cause if all its lines are there and none that rules it out."""
         values = {"node": self.symptom.node, "outcome": self.symptom.outcome}
         proof = []
@@ -119,19 +144,39 @@ class _Search:
             if found is None:
                 return None
             proof.append(found[0])
-            values |= {name: value or "" for name, value in found[1].groupdict().items()}
+            values |= {name: value or "" for name, value in found[1].groupdict().items() if name != "node"}
         if any(map(self._first, rule.unless)):
             return None
         proof += [found[0] for pattern in rule.quote if (found := self._first(pattern))]
-        remedy = rule.remedy and rule.remedy.format_map(values)
+        remedy = remedy and remedy.format_map(values)
         shown = _quoted((line for line in proof if line.log != _FINDING), history)
         lasted_s = max(0, proof[0].last_ns - proof[0].at_ns) / NS_PER_S
         is_permanent = rule.permanent and lasted_s >= rule.permanent_after_s
         return Cause(rule.id, rule.cause.format_map(values), shown, remedy, is_permanent)
 
+    def moment_ns(self, pattern: LinePattern) -> int | None:
+        """Return when a pattern first matched, or None."""
+        found = self._first(pattern)
+        return found[0].at_ns if found else None
+
+    def waited_s(self, rule: CauseRule) -> float:
+        """Return for how much of the symptom's time the rule's timer lines lasted.
+
+        A fault that went on after an outage had ended is not what clients waited for.
+        """
+        symptom = self.symptom
+        lines = [found[0] for pattern in rule.patterns if pattern.timer and (found := self._first(pattern))]
+        spans_ns = (
+            min(line.last_ns, symptom.end_ns) - max(line.at_ns, symptom.start_ns)
+            for line in lines
+            if symptom.kind != "outage" or line.last_ns <= symptom.end_ns + LEAD_NS
+        )
+        return max(spans_ns, default=0) / NS_PER_S
+
     def _first(self, pattern: LinePattern) -> tuple[Said, re.Match[str]] | None:
         """Return the first line of the symptom's time that a pattern matches, if any of them comes when it must."""
         symptom = self.symptom
+        names = (symptom.node, re.sub(r"\W", "_", symptom.node.lower()))
         matching = [
             (line, match)
             for line in self.lines
@@ -139,7 +184,7 @@ class _Search:
             and self._is_of(line.node, pattern.node)
             and _in_time(line, "until-end" if pattern.at == "until-end" else "during", symptom)
             and (match := pattern.match.search(line.text))
-            and match.groupdict().get("node", symptom.node) == symptom.node
+            and match.groupdict().get("node", symptom.node) in names
         ]
         if not any(_in_time(line, pattern.at, symptom) for line, _ in matching):
             return None
@@ -151,6 +196,19 @@ class _Search:
         if wanted in ("subject", "other"):
             return (node == self.symptom.node) == (wanted == "subject")
         return wanted in ("any", self.kinds.get(node))
+
+
+def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> float:
+    """Return the length of a wait that is enough to fail a check."""
+    if symptom.kind == "no-failover":
+        return 0.0
+    slowed = definition_of(finding.name).slowed
+    if isinstance(finding.limit, int | float):
+        if slowed in (Slowed.TIMERS, Slowed.WORK):
+            return finding.limit
+        if slowed is Slowed.SHARE:
+            return (1 - finding.limit) * seconds_in(history, history.end_ns)
+    return math.inf
 
 
 def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
@@ -177,6 +235,7 @@ def _in_time(line: Said, at: str, symptom: Symptom) -> bool:
     since_ns, until_ns = {
         "during": (start_ns - LEAD_NS, end_ns + TRAIL_NS),
         "start": (start_ns - LEAD_NS, start_ns + TRAIL_NS),
+        "first-quarter": (start_ns - LEAD_NS, (3 * start_ns + end_ns) // 4 + TRAIL_NS),
         "second-half": ((start_ns + end_ns) // 2, end_ns + TRAIL_NS),
         "end": (end_ns - LEAD_NS, end_ns + TRAIL_NS),
         "until-end": (0, end_ns + TRAIL_NS),

@@ -29,6 +29,8 @@ Fact = Literal[
     "slow-route",
     "clients-hung",
     "standby",
+    "late-writes",
+    "old-primary-returned",
 ]
 """What the probes of the nodes show about the time of a finding; see ``symptoms.py``."""
 
@@ -42,12 +44,13 @@ class LinePattern:
             ``client`` (the errors of operations), ``processes`` (what PostgreSQL's processes wait for) and ``finding``
             (the summary of the finding).
         match: Searched for in the line. Its named groups can be used in the rule's sentences. A group named
-            ``node`` must match the subject.
+            ``node`` must match the subject, in whose name punctuation may be replaced by underscores.
         node: Whose log it is. The subject is the node that the finding is about, or the primary when it began;
             ``other`` is any other member, and ``monitor``, ``dcs`` and ``proxy`` are the members of that kind.
-        at: When the line must appear: ``during`` the finding's time, at its ``start``, still in its ``second-half``, at
-            its ``end``, or at any time ``until-end``.
+        at: When the line must appear: ``during`` the finding's time, at its ``start``, in its ``first-quarter``,
+            still in its ``second-half``, at its ``end``, or at any time ``until-end``.
         lasting: Whether it must repeat, or the fault last, for a quarter of that time or more.
+        timer: Whether the time for which it repeats, or the fault lasts, counts as the rule's ``timer``.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -55,8 +58,20 @@ class LinePattern:
     log: str
     match: re.Pattern[str]
     node: Literal["subject", "other", "monitor", "dcs", "proxy", "any"] = "any"
-    at: Literal["during", "start", "second-half", "end", "until-end"] = "during"
+    at: Literal["during", "start", "first-quarter", "second-half", "end", "until-end"] = "during"
     lasting: bool = False
+    timer: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _Advice:
+    """One piece of a remedy. It is given if all patterns of ``settings`` match and none of ``unless`` does."""
+
+    __pydantic_config__: ClassVar = {"extra": "forbid"}
+
+    text: str
+    settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
+    unless: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,14 +87,18 @@ class CauseRule:
         unless: Lines that rule the cause out.
         quote: Further lines to show if they are there.
         facts: At least one of these must hold.
-        settings: Patterns for settings of the cluster, by dotted name, and for ``route``. An unset one is empty.
-        remedy: The setting that is known to help.
+        settings: Patterns for settings, in lower case: keys of the cluster file, ``PROGRAM.NAME`` for the value that a
+            program ran with, ``version.PROGRAM``, ``count.KIND`` of members, and ``route``. An unset one is empty.
+            ``A|B`` is the first of two settings that has a value.
+        remedy: What is known to help: a text, or pieces of advice that depend on the settings.
         changes: The settings that the remedy changes, each by the last part of its dotted name. The system's
             ``remedies`` supplies their values for the run's cluster, and the cost.
         permanent: An overloaded machine cannot produce this cause, so overload does not excuse the finding.
         permanent_after_s: It is permanent only if the first line of ``when`` repeats for this long, because overload
             can produce a shorter wait.
         fallback: It is tried only after all other rules, because it fits most incidents of its kind.
+        timer: The seconds that the cause makes clients wait on any machine, as a sum of products of settings and
+            numbers. The cause is permanent if this alone uses up the limit.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -92,11 +111,12 @@ class CauseRule:
     quote: tuple[LinePattern, ...] = ()
     facts: tuple[Fact, ...] = ()
     settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
-    remedy: str | None = None
+    remedy: str | tuple[_Advice, ...] | None = None
     permanent: bool = False
     permanent_after_s: float = 0.0
     fallback: bool = False
     changes: tuple[str, ...] = ()
+    timer: str = ""
 
     @property
     def patterns(self) -> tuple[LinePattern, ...]:
@@ -111,10 +131,12 @@ class CauseFile:
     Attributes:
         remedies: By rule id, this system's own advice for a rule of another file.
         changes: By rule id, the ``changes`` of all rules with that id, in whichever file.
+        steps: The line that shows that a step of a failover was completed.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
 
     rules: tuple[CauseRule, ...] = ()
-    remedies: Mapping[str, str] = field(default_factory=dict)
+    remedies: Mapping[str, str | tuple[_Advice, ...]] = field(default_factory=dict)
     changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    steps: Mapping[Literal["detection", "election"], LinePattern] = field(default_factory=dict)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final
@@ -34,6 +35,7 @@ class Symptom:
         end_ns: When it ended.
         facts: What the probes saw in that time.
         outcome: Who was primary in the end, as a clause.
+        serving_ns: When a node was promoted or the primary came back; 0 if neither happened.
     """
 
     kind: SymptomKind
@@ -42,6 +44,7 @@ class Symptom:
     end_ns: int
     facts: frozenset[Fact] = frozenset()
     outcome: str = ""
+    serving_ns: int = 0
 
 
 def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
@@ -56,7 +59,8 @@ def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
     if kind in ("no-failover", "restore", "change-stream"):
         return [_about_primary(kind, history, first_fault_ns(history), history.end_ns)]
     window = None if kind is None else _outage_window(finding, history)
-    return [] if window is None else [_about_primary("outage", history, *window)]
+    has_ended = not finding.evidence or finding.evidence[0].details.get("ended") is not False
+    return [] if window is None else [_about_primary("outage", history, *window, has_ended=has_ended)]
 
 
 def first_fault_ns(history: History) -> int:
@@ -111,7 +115,9 @@ def _probes(history: History) -> list[NodeObservation]:
     return sorted((seen for seen in history.observations if seen.source == "node"), key=lambda s: s.at_ns)
 
 
-def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: int) -> Symptom:
+def _about_primary(
+    kind: SymptomKind, history: History, start_ns: int, end_ns: int, *, has_ended: bool = True
+) -> Symptom:
     """Return a symptom whose subject is the primary at start_ns, with what became of it until end_ns.
 
     Facts: ``primary-stayed``, it answered as primary throughout; ``same-primary``, it came back; ``new-primary``,
@@ -127,7 +133,17 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
     # A probe may see a promotion only after the first client has.
     during = [seen for seen in probes if start_ns < seen.at_ns <= end_ns + NS_PER_S]
     facts: set[Fact] = set()
-    others = (seen for seen in during if seen.node != old.node and seen.timeline > old.timeline)
+    # A standby can become a primary without a new timeline, and some clusters do not show theirs.
+    roles = {seen.node: seen.role for seen in probes if seen.at_ns <= start_ns and seen.role}
+    others = (
+        seen
+        for seen in during
+        if seen.node != old.node
+        and (
+            seen.timeline > old.timeline
+            or (seen.timeline == old.timeline and roles.get(seen.node) == "standby")
+        )
+    )
     serving = next((seen for seen in others if seen.role == "primary"), None)
     own = [seen for seen in during if seen.node == old.node]
     down_ns = max((seen.at_ns for seen in own if seen.role != "primary"), default=None)
@@ -143,7 +159,8 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
     else:
         facts.add("no-primary")
         outcome = "no other node was promoted"
-    if serving is not None and end_ns - serving.at_ns >= max(SLOW_ROUTE_NS, (end_ns - start_ns) // 3):
+    slow_ns = max(SLOW_ROUTE_NS, (end_ns - start_ns) // 3 if has_ended else 0)
+    if serving is not None and end_ns - serving.at_ns >= slow_ns:
         facts.add("slow-route")
         ops, halfway_ns = history.ops, (serving.at_ns + end_ns) // 2
         if (
@@ -154,7 +171,9 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
             facts.add("clients-hung")
     elif "new-primary" in facts:
         facts.add("takeover")
-    return Symptom(kind, old.node, start_ns, end_ns, frozenset(facts), outcome)
+    return Symptom(
+        kind, old.node, start_ns, end_ns, frozenset(facts), outcome, serving.at_ns if serving else 0
+    )
 
 
 def _missed_a_probe(own: list[NodeObservation], start_ns: int, end_ns: int) -> bool:
@@ -212,7 +231,11 @@ def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History
 
 
 def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list[Symptom]:
-    """Return the time from the fault before the first offending write until the next promotion or that write."""
+    """Return the time from the fault before the first offending write until the next promotion or that write.
+
+    Facts: ``late-writes``, the node acknowledged writes after another was promoted; ``old-primary-returned``, a primary
+    took the leader lock although a newer timeline had begun, and the write was made on one of these two timelines.
+    """
     ops = history.ops
     offending = [piece.ops[0] for piece in finding.evidence if piece.ops]
     if not offending:
@@ -229,4 +252,25 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
         if fault.started_ns <= before_ns <= (fault.healed_ns or NEVER)
     ]
     symptom = _about_primary(kind, history, min(begun, default=before_ns), end_ns)
-    return [replace(symptom, node=ops.node_name(first) or symptom.node)]
+    facts = set(symptom.facts)
+    is_late = ops.outcome_is(Outcome.OK) & (ops.timeline == timeline) & (ops.invoke_ns > promoted_ns)
+    if "new-primary" in facts and (kind == "two-writers" or is_late.any()):
+        facts.add("late-writes")
+    for old, new, returned_ns in _returns_of_old_primaries(history):
+        if timeline == new or (timeline == old and at_ns >= returned_ns - PROBE_DELAY_NS):
+            facts.add("old-primary-returned")
+    return [replace(symptom, node=ops.node_name(first) or symptom.node, facts=frozenset(facts))]
+
+
+def _returns_of_old_primaries(history: History) -> Iterator[tuple[int, int, int]]:
+    """Yield the old timeline, the newest one and the time whenever an outdated primary held the leader lock."""
+    newest, holder, is_stale = 0, "", False
+    led: dict[str, int] = {}
+    for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
+        if seen.source == "dcs" and seen.role == "primary" and seen.node != holder:
+            holder, is_stale = seen.node, led.get(seen.node, newest) < newest
+        elif seen.source == "node" and seen.role == "primary":
+            if is_stale and seen.node == holder and seen.timeline == led[holder]:
+                yield seen.timeline, newest, seen.at_ns
+            is_stale = is_stale and seen.node != holder
+            led[seen.node], newest = seen.timeline, max(newest, seen.timeline)

@@ -62,7 +62,7 @@ CHECKS: Final = (
         ),
         suits=lambda workload: workload.has_writes and workload.names_timelines,
         own_ops=True,
-        title="Did two nodes accept writes at the same time?",
+        title="Did a second primary accept writes?",
         symptom="two-writers",
     ),
     CheckDefinition(

@@ -6,7 +6,7 @@
     async                   no standby was to be waited for
     fsync-off               nothing was synced to the disks, and some of them lost their power after it
     before-sync             fsync was on, no timeline says where it went, and every node lost its power after it
-    rewound                 a standby was waited for, and yet the survivors' timeline had branched off before it
+    rewound                 the survivors' timeline had branched off before it, and none of the above was seen
     removed                 its timeline survived: something took the row away
     unknown                 what the server waited for was not seen, or which timeline it served
 
@@ -29,15 +29,15 @@ from outlast.history.history import POWER_LOSS, History, NodeObservation
 from outlast.history.op import Outcome
 
 CAUSES: Final = {
-    "sync-wait-cancelled": "the wait for a synchronous standby was cancelled, so only one node had the commit",
+    "sync-wait-cancelled": "the wait for a synchronous standby was cancelled, so no standby had confirmed the commit",
     "synchronous_commit-off": "synchronous_commit was off or local, so the server did not wait for a standby",
     "unflushed": "synchronous_commit was off, and the server went down before it had flushed the commit",
     "async": "replication was asynchronous, so the server did not wait for a standby",
     "fsync-off": "fsync was off, and power was lost before the commit reached the disk",
-    "before-sync": "fsync was on, but the commit was acknowledged before it reached the disk, and then power was lost",
-    "rewound": "the server waited for a standby, but the surviving timeline forked before the commit",
-    "removed": "the commit is on the surviving timeline, so something deleted the row later",
-    "unknown": "the server's replication mode at that time is unknown",
+    "before-sync": "the commit was acknowledged before it reached the disk, and then power was lost",
+    "rewound": "the surviving timeline forked before the commit",
+    "removed": "no failover discarded the commit, so the row was deleted later or did not survive a restart",
+    "unknown": "the server's replication mode or its timeline at that time is unknown",
 }
 """Each cause, as a sentence's end."""
 

@@ -9,7 +9,7 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import no_final_read, nothing_acknowledged
 from outlast.history.history import NO_TABLE, FinalRead, History, NodeContent, excused_nodes
 from outlast.history.op import Outcome
-from outlast.history.wording import plural
+from outlast.history.wording import joined, plural
 from outlast.units import format_lsn
 
 
@@ -38,12 +38,21 @@ class ReplicasEqual:
         counts = {"missing": len(missing), "behind": len(behind), "different": len(different)}
         anomalies = {name: count for name, count in counts.items() if count}
         if anomalies:
-            said = ", ".join(f"{count} {name}" for name, count in anomalies.items())
+            parts = {
+                "the data on {} differs from the primary's": different,
+                "{} had not caught up with the primary": behind,
+                "{} did not come back or did not catch up": missing,
+            }
+            said = "; ".join(
+                text.format(joined(list(dict.fromkeys(str(piece.details["node"]) for piece in pieces))))
+                for text, pieces in parts.items()
+                if pieces
+            )
             evidence = (*different, *behind, *missing)
             return Finding(
                 self.name,
                 Verdict.FAIL,
-                f"the nodes do not have the same data: {said}",
+                said,
                 False,
                 True,
                 anomalies,
@@ -117,9 +126,9 @@ def _differences(final: FinalRead) -> list[Evidence]:
         for table in sorted(reference.table_hashes.keys() | content.table_hashes.keys()):
             if content.table_hashes.get(table) != reference.table_hashes.get(table):
                 rows, expected = content.row_counts.get(table), reference.row_counts.get(table)
-                message = (
-                    f"{table} on {content.node} differs from {reference.node}: expected {_table_size(expected)}, got "
-                    f"{_table_size(rows)}"
-                )
+                how = f"expected {_table_size(expected)}, got {_table_size(rows)}"
+                if rows == expected and rows is not None:
+                    how = f"both have {_table_size(rows)}, but with different contents"
+                message = f"{table} on {content.node} differs from {reference.node}: {how}"
                 differences.append(Evidence(message, (), {"node": content.node, "table": table}))
     return differences

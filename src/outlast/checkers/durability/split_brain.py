@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import itertools
-from dataclasses import dataclass
-from typing import ClassVar
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
 
 import numpy as np
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.durability._split_wording import CONCURRENT, split_brain_clause
 from outlast.checkers.durability.writes import (
     EVIDENCE_MAX,
     acks_of,
@@ -21,6 +22,9 @@ from outlast.history.history import History
 from outlast.history.op import I64, Mask, Outcome
 from outlast.history.wording import plural, rounded_seconds
 from outlast.units import NS_PER_S
+
+_PAUSE_NS: Final = 2 * NS_PER_S
+"""A node whose acknowledgements are no further apart counts as accepting writes in between."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +68,8 @@ class SplitBrain:
             )
         late, newer = _late_acks(history, acks)
         shared = _shared_timelines(history, acks)
-        spans = sorted([*_spans(history, late), *_overlaps(history, acks)])
+        overlaps = _overlaps(history, acks)
+        spans = sorted([*_spans(history, late), *overlaps])
         value = _covered_ns(spans) / NS_PER_S
         between = _between(history, acks, unnamed)
         counts = {"two_writers": len(late), "same_timeline": len(shared), "between": len(between)}
@@ -78,7 +83,10 @@ class SplitBrain:
                 f"{int(ops.timeline[other])} had acknowledged write {int(ops.value[other])}"
             )
             evidence.append(Evidence(message, (index, other), details))
-        summary = _summary(len(late), value, len(shared), len(between))
+        anomalies = {name: count for name, count in counts.items() if count}
+        kind = {CONCURRENT: bool(overlaps or between) or _is_concurrent(history, acks, late)}
+        evidence[:1] = [replace(first, details={**first.details, **kind}) for first in evidence[:1]]
+        summary = _summary(split_brain_clause(anomalies, kind), len(late), value, len(shared), len(between))
         if len(unnamed) and not failed:
             summary += f"; {plural(len(unnamed), 'write')} reported no timeline and could not be checked"
         return Finding(
@@ -87,7 +95,7 @@ class SplitBrain:
             summary,
             value=round(value, 6),
             limit=self.limit,
-            anomalies={name: count for name, count in counts.items() if count},
+            anomalies=anomalies,
             evidence=tuple(evidence[: 2 * EVIDENCE_MAX]),
         )
 
@@ -152,10 +160,24 @@ def _between(history: History, acks: I64, unnamed: I64) -> list[tuple[str, tuple
     return list(found.values())
 
 
-def _summary(late: int, value: float, shared: int, between: int) -> str:
+def _is_concurrent(history: History, acks: I64, late: I64) -> bool:
+    """Whether a newer timeline acknowledged writes between the late ones, or shortly before and after them."""
+    ops = history.ops
+    for number in np.unique(ops.timeline[late]).tolist():
+        mine = late[ops.timeline[late] == number]
+        is_same_node = np.isin(ops.node[acks], ops.node[mine]) & (ops.node[acks] >= 0)
+        newer_ns = np.sort(ops.complete_ns[acks[(ops.timeline[acks] > number) & ~is_same_node]])
+        places = np.searchsorted(newer_ns, ops.invoke_ns[mine])
+        inner = places[(places > 0) & (places < len(newer_ns))]
+        if places.min() < places.max() or (newer_ns[inner] - newer_ns[inner - 1] <= _PAUSE_NS).any():
+            return True
+    return False
+
+
+def _summary(what: str, late: int, value: float, shared: int, between: int) -> str:
     parts = []
     if value:
-        parts.append(f"two nodes accepted writes for {rounded_seconds(value)}")
+        parts.append(f"{what} for {rounded_seconds(value)}")
     if late:
         parts.append(
             f"{plural(late, 'write was', 'writes were')} acknowledged on an old timeline after a newer one had "

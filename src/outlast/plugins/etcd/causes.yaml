@@ -21,7 +21,9 @@ rules:
     when:
       - {log: finding, match: 'cause: before-sync'}
       - {log: fault, at: until-end, match: '^power_loss'}
-    remedy: Upgrade to etcd 3.4.21, 3.5.5 or later. Older releases have this bug in single-member clusters.
+    remedy:
+      - text: Upgrade to etcd 3.4.21, 3.5.5 or later. Older releases have this bug in single-member clusters.
+        settings: {count.nodes: '1', version.etcd: '\D*3\.([0-3]\.\d+|4\.(1?\d|20)|5\.[0-4])\b.*'}
     permanent: true
 
   - id: election

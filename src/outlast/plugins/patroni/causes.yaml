@@ -8,6 +8,7 @@ changes:
   no-synchronous-candidate: [sync_standbys]
   rewind-failed: [remove_data_directory_on_rewind_failure]
   timeline-forked: [use_pg_rewind, wal_log_hints]
+  member-slot-dropped: [member_slots_ttl]
   wal-removed: [use_slots, wal_keep_size]
   manager-down-without-watchdog: [watchdog]
   woke-as-primary: [sync, synchronous_commit]
@@ -15,12 +16,16 @@ changes:
   leader-key-ttl: [ttl]
   leader-key-expired: [ttl, retry_timeout]
 
+steps:
+  detection: {log: patroni, node: other, match: 'not the healthiest node|not allowed to promote|promoted self to leader'}
+  election: {log: patroni, node: other, match: 'promoted self to leader'}
+
 rules:
   - id: disk-full-restarted-in-place
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]
     cause: >-
-      The disk of {node} was full, so PostgreSQL crashed, and Patroni kept restarting it in place instead of failing
+      The disk of {node} was full, so PostgreSQL crashed, and Patroni tried to restart it in place instead of failing
       over; {outcome}.
     when:
       - &disk-full {log: postgresql, node: subject, match: '(PANIC|FATAL): .*No space left on device'}
@@ -34,7 +39,9 @@ rules:
       - {log: patroni, node: subject, match: 'Crash recovery finished with code|failed to start postgres'}
       - {log: patroni, node: subject, match: 'PostgreSQL is still starting up'}
       - {log: postgresql, node: subject, at: second-half, match: 'database system is ready to accept connections'}
-    remedy: &fail-over-at-once Set patroni.primary_start_timeout to 0, so that Patroni fails over as soon as the primary crashes.
+    remedy: &fail-over-at-once
+      - text: Set patroni.primary_start_timeout to 0, so that Patroni fails over as soon as PostgreSQL stops.
+        unless: {patroni.primary_start_timeout: '0', count.nodes: '1'}
     permanent: true
 
   - id: disk-full-restarted-in-place
@@ -48,10 +55,34 @@ rules:
     remedy: *fail-over-at-once
     permanent: true
 
+  - id: watchdog-reset
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: &reset The watchdog reset {node}, because Patroni had sent it no keepalive for {silence}; {outcome}.
+    when:
+      - &was-reset {log: watchdog, node: subject, match: &no-keepalive 'no keepalive for (?P<silence>\S+ s)'}
+    unless:
+      - {log: patroni, node: other, at: second-half, match: 'exceeds maximum replication lag'}
+    quote: &held-up
+      - {log: patroni, node: subject, at: until-end, match: 'Request to server \S+ failed|Error communicating with DCS'}
+    remedy: &keepalive >-
+      If Patroni was waiting for the DCS, raise patroni.ttl or lower patroni.retry_timeout, so that it can demote the
+      primary before the watchdog expires.
+
+  - id: watchdog-reset
+    explains: [outage]
+    facts: [slow-route]
+    cause: Although {outcome}, the watchdog then reset the new primary, after {silence} without a keepalive from Patroni.
+    when:
+      - {log: watchdog, node: other, match: *no-keepalive}
+    remedy: *keepalive
+
   - id: lag-limit
     explains: [outage, no-failover]
     facts: [primary-stayed, same-primary, no-primary]
-    cause: No standby was promoted, because every candidate lagged behind {node} by more than maximum_lag_on_failover.
+    cause: >-
+      No standby was promoted. At least one was ineligible, because it lagged behind {node} by more than
+      maximum_lag_on_failover.
     when:
       - {log: patroni, node: other, at: second-half, match: 'My wal position exceeds maximum replication lag'}
     quote: &not-healthiest
@@ -84,9 +115,14 @@ rules:
     explains: [outage]
     cause: '{node} could not renew its leader key in the DCS and demoted itself; {outcome}.'
     when: [*demotion]
-    quote: *dcs-error
-    remedy: &failsafe >-
-      Set patroni.failsafe_mode to true, so that the primary keeps running as long as it can reach all other members.
+    quote:
+      - {log: patroni, node: subject, match: 'Error communicating with DCS|failed to update leader lock'}
+      - {log: fault, node: dcs, at: second-half, timer: true, match: '.'}
+    remedy: &failsafe
+      - text: >-
+          Set patroni.failsafe_mode to true, so that the primary keeps running as long as it can reach all other
+          members.
+        unless: {patroni.failsafe_mode: 'on'}
 
   - id: demoted-on-dcs-loss
     explains: [failover]
@@ -102,12 +138,15 @@ rules:
     cause: No standby could take over from {node} while the DCS was unreachable; {outcome}.
     when:
       - {log: patroni, node: other, lasting: true, match: 'INFO: DCS is not accessible'}
-      - {log: fault, node: dcs, lasting: true, match: '.'}
-    remedy: Run three or five DCS members in separate failure domains.
+      - {log: fault, node: dcs, lasting: true, timer: true, match: '.'}
+    remedy:
+      - text: Run three or five DCS members.
+        unless: {count.dcs: '[3-9]|\d\d+'}
+      - text: Make sure that no single failure can take out a majority of the DCS members.
 
   - id: switchover-without-quorum
     explains: [outage]
-    settings: {sync: quorum}
+    settings: {patroni.synchronous_mode|sync: quorum}
     cause: >-
       {node} stepped down for a switchover, but no standby could reach enough other standbys to form a quorum;
       {outcome}.
@@ -117,25 +156,29 @@ rules:
       - {log: patroni, node: other, at: second-half, lasting: true, match: 'Request failed to '}
       - {log: patroni, node: other, at: second-half, match: 'following a different leader because i am not the healthiest node'}
     remedy: Before a switchover, check that every standby is up and can reach the REST API of the others.
+    permanent: true
 
   - id: no-synchronous-candidate
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]
-    settings: {sync: 'on|strict|quorum'}
+    settings: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
     cause: >-
       No standby was promoted, because none of the remaining standbys was known to have every synchronous commit from
       {node}.
     when:
       - {log: patroni, node: other, at: second-half, match: 'following a different leader because i am not the healthiest node'}
-      - {log: fault, node: other, at: second-half, match: '^(host_|process_|net_partition|power_loss|stop_all)'}
+      - {log: fault, node: other, at: second-half, timer: true, match: '^(host_|process_|net_partition|power_loss|stop_all)'}
     unless:
       - {log: patroni, node: other, match: 'is still alive|is ahead of my wal position|My timeline \d+ is behind|Watchdog device'}
-    remedy: Raise patroni.synchronous_node_count, so that a second standby is eligible for promotion.
+    remedy:
+      - text: Raise patroni.synchronous_node_count, so that a second standby is eligible for promotion.
+        settings: {patroni.synchronous_node_count: '1'}
+        unless: {count.nodes: '[12]'}
 
   - id: timeline-behind
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]
-    cause: No standby was promoted, because the candidates were on an older timeline than the cluster.
+    cause: No standby was promoted. At least one was ineligible, because it was on an older timeline than the cluster.
     when:
       - {log: patroni, node: other, at: second-half, match: 'My timeline \d+ is behind last known cluster timeline'}
     quote: *not-healthiest
@@ -163,31 +206,70 @@ rules:
       - {log: patroni, node: subject, at: until-end, match: 'Failed to rewind from healthy primary'}
     unless: *repaired
     quote: *diverged
-    remedy: Set patroni.postgresql.remove_data_directory_on_rewind_failure to true, so that Patroni reseeds the node.
+    remedy:
+      - text: >-
+          Set patroni.postgresql.remove_data_directory_on_rewind_failure to true, so that Patroni reseeds the node.
+        unless: {patroni.postgresql.remove_data_directory_on_rewind_failure: 'on'}
+    permanent: true
+
+  - id: member-slot-dropped
+    explains: [node-behind, stale-reads]
+    cause: >-
+      Patroni dropped the replication slot of {node} while that member was absent, and the primary has removed WAL that
+      {node} still needs.
+    when:
+      - {log: patroni, node: other, at: until-end, match: "Trying to drop unknown replication slot '(?P<node>[^']+)'"}
+      - {log: patroni, node: other, at: until-end, match: "Dropped replication slot '(?P<node>[^']+)'"}
+      - {log: postgresql, node: subject, at: second-half, match: 'requested WAL segment \w+ has already been removed'}
+    remedy: >-
+      Raise patroni.member_slots_ttl (Patroni 4 and later) above the longest time for which a member may be absent.
+      Rebuild this node from a base backup.
+    permanent: true
+
+  - id: stale-primary-took-lock
+    explains: [two-writers, lost-writes]
+    facts: [old-primary-returned]
+    cause: >-
+      A former primary resumed after a freeze and acquired the leader key on its old timeline, although another node had
+      been promoted in the meantime.
+    when:
+      - {log: fault, at: until-end, match: '^host_frozen'}
+    quote:
+      - {log: patroni, at: until-end, match: 'promoted self to leader'}
+      - {log: patroni, match: 'acquired session lock as a leader'}
     permanent: true
 
   - id: manager-down-without-watchdog
     explains: [two-writers, lost-writes]
-    facts: [new-primary]
+    facts: [late-writes]
     settings: {watchdog: 'off|'}
     cause: Patroni on {node} was down and no watchdog fenced the node, so it kept accepting writes after {outcome}.
     when:
       - &manager-down {log: fault, node: subject, match: '^process_(kill|pause) .*process=(manager|patroni)'}
     quote:
       - &promotion {log: patroni, node: other, match: &promoted 'promoted self to leader by acquiring session lock'}
-    remedy: >-
-      Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast). A failover can still
-      lose commits unless synchronous_mode is on too (sync=on).
+    remedy:
+      - text: >-
+          Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast).
+        unless: {watchdog: 'on'}
+      - text: A failover can still lose commits unless synchronous_mode is on too (sync=on).
+        unless: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
     permanent: true
 
   - id: woke-as-primary
     explains: [two-writers]
     facts: [new-primary]
-    cause: "{node} was frozen when {outcome}. After it resumed, it accepted writes until Patroni demoted it."
+    cause: >-
+      {node} was frozen when {outcome}. After it resumed, it accepted writes on its old timeline.
     when:
       - {log: fault, node: subject, at: start, match: '^host_frozen'}
     quote: [*promotion]
-    remedy: Turn on Patroni's synchronous_mode (sync=on in Outlast), so that the old primary cannot acknowledge commits.
+    remedy:
+      - text: >-
+          Turn on Patroni's synchronous_mode (sync=on in Outlast), so that the old primary cannot acknowledge commits.
+        unless: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
+      - text: Set synchronous_commit to on, so that commits wait for a standby.
+        settings: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
 
   - id: manager-down-without-watchdog
@@ -198,24 +280,30 @@ rules:
       Patroni on {node} was down and no watchdog fenced the node, so clients stayed connected to it although
       {outcome}.
     when: [*manager-down, *promotion]
-    remedy: "Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast)."
+    remedy:
+      - text: >-
+          Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast).
+        unless: {watchdog: 'on'}
+    permanent: true
 
   - id: back-within-ttl
     explains: [outage, no-failover]
     facts: [same-primary]
     cause: "{node} was down or unresponsive, but it recovered before its leader key expired; {outcome}."
     when:
-      - {log: fault, node: subject, at: second-half, match: '^(host_|power_loss|process_pause)'}
+      - {log: fault, node: subject, at: second-half, timer: true, match: '^(host_|power_loss|process_pause)'}
     unless:
       - {log: patroni, node: other, match: 'not the healthiest node|DCS is not accessible|not allowed to promote'}
       - {log: patroni, node: subject, match: 'acquiring session lock|acquired session lock'}
-    remedy: &ttl Lower patroni.ttl. The minimum that Patroni accepts is 20 s.
+    remedy: &ttl
+      - text: Lower patroni.ttl. The minimum that Patroni accepts is 20 s.
+        unless: {patroni.ttl: '1?\d|20'}
     fallback: true
 
   - id: restarted-in-place
     explains: [outage, no-failover]
     facts: [same-primary]
-    cause: &restarted PostgreSQL on {node} crashed, and Patroni restarted it in place instead of failing over; {outcome}.
+    cause: &restarted PostgreSQL on {node} went down, and Patroni restarted it in place instead of failing over; {outcome}.
     when:
       - *restart
       - {log: postgresql, node: subject, at: second-half, match: 'database system is ready to accept (read-only )?connections'}
@@ -224,6 +312,8 @@ rules:
       - {log: patroni, node: subject, match: 'Postgresql is not running'}
     remedy: *fail-over-at-once
     fallback: true
+    timer: patroni.loop_wait
+    unless: [*was-reset]
 
   - id: restarted-in-place
     explains: [outage, no-failover]
@@ -234,6 +324,8 @@ rules:
     quote: *crash
     remedy: *fail-over-at-once
     fallback: true
+    timer: patroni.loop_wait
+    unless: [*was-reset]
 
   - id: leader-key-ttl
     explains: [outage]
@@ -249,6 +341,7 @@ rules:
       - &unreachable {log: patroni, node: other, match: 'Request failed to \S+: GET'}
     remedy: *ttl
     fallback: true
+    timer: patroni.ttl
 
   - id: leader-key-expired
     explains: [failover]
@@ -261,20 +354,61 @@ rules:
     remedy: Raise patroni.ttl and patroni.retry_timeout to ride out a short interruption.
     fallback: true
 
+  - id: watchdog-reset
+    explains: [outage, failover]
+    cause: *reset
+    when: [*was-reset]
+    quote: *held-up
+    remedy: *keepalive
+    fallback: true
+
 remedies:
-  asynchronous-replication: >-
-    Turn on synchronous replication: set Patroni's synchronous_mode to true (sync=on in Outlast). To never fall back to
-    asynchronous commits, also set synchronous_mode_strict (sync=strict).
-  synchronous-standby-wait: >-
-    Let any standby confirm a commit: set Patroni's synchronous_mode to quorum (sync=quorum in Outlast). Or lower
-    wal_sender_timeout.
-  promoted-standby-lacked-commits: >-
-    Make commits wait for more standbys: raise Patroni's synchronous_node_count (sync_standbys in Outlast). If they
-    already wait for all, fence the old primary before promoting a standby.
-  shutdown-waits-for-walsender: >-
-    Set patroni.primary_stop_timeout (requires synchronous mode), or lower wal_sender_timeout.
-  timeline-forked: >-
-    Set either patroni.postgresql.use_pg_rewind or patroni.postgresql.remove_data_directory_on_diverged_timelines to
-    true.
-  replication-stalled: >-
-    Add a lag limit to the proxy's health check, or lower the limit (haproxy.read_check=/replica?lag=1MB).
+  asynchronous-replication:
+    - text: >-
+        Turn on synchronous replication: set Patroni's synchronous_mode to true (sync=on in Outlast).
+      unless: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
+    - text: To never fall back to asynchronous commits, set synchronous_mode_strict (sync=strict in Outlast).
+      unless: {patroni.synchronous_mode_strict: 'on', sync: 'strict|quorum'}
+    - text: To never fall back to asynchronous commits, set synchronous_mode_strict (sync_strict=on in Outlast).
+      settings: {sync: quorum}
+      unless: {patroni.synchronous_mode_strict: 'on'}
+  synchronous-standby-wait:
+    - text: >-
+        Let any standby confirm a commit: set Patroni's synchronous_mode to quorum (sync=quorum in Outlast).
+      unless: {patroni.synchronous_mode|sync: quorum, count.nodes: '[12]'}
+    - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+  promoted-standby-lacked-commits:
+    - text: >-
+        Make commits wait for more standbys: raise Patroni's synchronous_node_count (sync_standbys in Outlast).
+      settings: {patroni.synchronous_node_count: '1'}
+      unless: {count.nodes: '[12]'}
+    - text: Make sure that the old primary is fenced before a standby is promoted.
+  shutdown-waits-for-walsender:
+    - text: Lower wal_sender_timeout.
+    - text: Or set patroni.primary_stop_timeout.
+      settings: {patroni.primary_stop_timeout: '0', patroni.synchronous_mode|sync: 'on|strict|quorum'}
+  timeline-forked:
+    - text: >-
+        Set either patroni.postgresql.use_pg_rewind or patroni.postgresql.remove_data_directory_on_diverged_timelines to
+        true.
+      unless: {patroni.postgresql.use_pg_rewind: 'on', patroni.postgresql.remove_data_directory_on_diverged_timelines: 'on'}
+    - text: Turn on wal_log_hints, which pg_rewind needs.
+      unless: {postgresql.wal_log_hints: 'on', checksums: 'on'}
+    - text: Rewind this node, or rebuild it from a base backup.
+  wal-removed:
+    - text: Set patroni.postgresql.use_slots to true.
+      unless: {patroni.postgresql.use_slots: 'on'}
+    - text: Raise wal_keep_size.
+    - text: A restore_command on the standbys would let them fetch removed WAL from an archive.
+      unless: {backup: 'on', postgresql.restore_command: '.+'}
+    - text: Rebuild this node from a base backup.
+  proxy-health-check-failed:
+    - text: >-
+        Raise haproxy.fall or haproxy.timeout_check. The check queries Patroni, so it fails whenever Patroni is down.
+  replication-stalled:
+    - text: Add a lag limit to the proxy's health check (haproxy.read_check=/replica?lag=1MB).
+      settings: {route: 'haproxy|pgbouncer'}
+      unless: {haproxy.read_check: '.*lag=.*'}
+    - text: Lower the lag limit in haproxy.read_check.
+      settings: {route: 'haproxy|pgbouncer', haproxy.read_check: '.*lag=.*'}
+    - text: Send reads that must be current to the primary.

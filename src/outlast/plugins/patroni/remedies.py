@@ -69,10 +69,13 @@ class PatroniRemedies(RemedyCatalog):
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
         """Yield pg_rewind, slots, and a new clone as the last resort."""
+        if self.is_caused_by("member-slot-dropped"):
+            cost = "The primary retains WAL for an absent member for that long, up to max_slot_wal_keep_size."
+            yield Remedy({"patroni.member_slots_ttl": max(1800, 2 * math.ceil(self.longest_fault_s()))}, cost)
         if self.is_caused_by("wal-removed") and not postgresql_setting(self.spec, "use_slots"):
             cost = "The primary retains WAL for a standby that is down, up to max_slot_wal_keep_size."
             yield Remedy({"patroni.postgresql.use_slots": True}, cost)
-        if self.is_caused_by("wal-removed", "slot-invalidated"):
+        if self.is_caused_by("wal-removed", "member-slot-dropped", "slot-invalidated"):
             yield from super().for_no_rejoin()
         rewind = [] if self.can_rewind() else [self.log_hints()]
         if not postgresql_setting(self.spec, "use_pg_rewind"):

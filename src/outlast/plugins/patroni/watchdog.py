@@ -14,6 +14,7 @@ import select
 import signal
 import sys
 import time
+from datetime import UTC, datetime
 from pathlib import Path
 
 _TIMEOUT = re.compile(rb"Ctimeout=(\d+)\n")
@@ -41,6 +42,7 @@ def main() -> int:
             armed, timeout_s = read_orders(os.read(fd, 4096), timeout_s)
             fed = time.monotonic()
         elif armed:
-            print(f"no keepalive for {timeout_s:g} s: resetting the host", flush=True)
+            now = datetime.now(UTC).isoformat(" ", "milliseconds")
+            print(f"{now} no keepalive for {timeout_s:g} s: resetting the host", flush=True)
             os.kill(-1, signal.SIGKILL)
             armed = False

@@ -7,6 +7,10 @@ changes:
   health-check-failed: [node_considered_unhealthy_timeout]
   not-fenced: [sync, synchronous_commit]
 
+steps:
+  detection: {log: postgresql, node: monitor, match: 'Setting goal state of .* to (draining|report_lsn)'}
+  election: {log: postgresql, node: monitor, match: 'Setting goal state of .* to (prepare_promotion|fast_forward)'}
+
 rules:
   - id: monitor-down
     explains: [outage, no-failover]
@@ -18,7 +22,8 @@ rules:
       - {log: pg_autoctl, match: 'Failed to (get the goal state from|contact) the monitor'}
       - &unhealthy {log: postgresql, node: monitor, match: '"(?P<node>[^"]+)" \S+ is marked as unhealthy by the monitor'}
     remedy: >-
-      The monitor is a single point of failure for failovers. Run it on a dedicated host, and alert when it is down.
+      The monitor is a single point of failure for failovers. Keep it out of the primary's failure domain, and alert
+      when it is down.
     permanent: true
     permanent_after_s: 10
 
@@ -40,7 +45,7 @@ rules:
     quote:
       - *unhealthy
       - {log: postgresql, node: monitor, match: 'to report_lsn'}
-    remedy: Restore a second standby. A failover requires number_sync_standbys + 1 standbys.
+    remedy: Bring the missing standbys back. A failover requires number_sync_standbys + 1 standbys.
 
   - id: monitor-timeouts
     explains: [outage]
@@ -54,6 +59,7 @@ rules:
       - {log: postgresql, node: monitor, match: 'Setting goal state of .* to draining'}
     remedy: Lower pg_auto_failover.node_considered_unhealthy_timeout and pg_auto_failover.primary_demote_timeout.
     fallback: true
+    timer: 0.001 * pg_auto_failover.node_considered_unhealthy_timeout
 
   - id: health-check-failed
     explains: [failover]
@@ -72,17 +78,28 @@ rules:
       - {log: postgresql, node: monitor, match: *to-wait-primary}
       - *gone
     quote: [*unhealthy]
-    remedy: >-
-      Set replication-quorum to true on the nodes (sync=on in Outlast), so that the old primary cannot acknowledge
-      commits.
+    remedy:
+      - text: >-
+          Set replication-quorum to true on the nodes (sync=on in Outlast), so that the old primary cannot acknowledge
+          commits.
+        unless: {pg_auto_failover.replication-quorum: 'on'}
+      - text: Set synchronous_commit to on, so that commits wait for a standby.
+        settings: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
     fallback: true
 
 remedies:
-  asynchronous-replication: >-
-    Turn on synchronous replication: set replication-quorum to true on the nodes (sync=on in Outlast). To never fall
-    back to asynchronous commits, also set number-sync-standbys to at least 1 (sync=strict).
-  synchronous-standby-wait: Keep a second standby with replication-quorum set to true, or lower wal_sender_timeout.
-  promoted-standby-lacked-commits: >-
-    Make commits wait for more standbys: raise number-sync-standbys (sync_standbys in Outlast). If that is not possible,
-    fence the old primary before promoting a standby.
+  asynchronous-replication:
+    - text: >-
+        Turn on synchronous replication: set replication-quorum to true on the nodes (sync=on in Outlast).
+      unless: {pg_auto_failover.replication-quorum: 'on'}
+    - text: To never fall back to asynchronous commits, set number-sync-standbys to at least 1 (sync=strict).
+      settings: {pg_auto_failover.number-sync-standbys: '0'}
+  synchronous-standby-wait:
+    - text: Add a second standby with replication-quorum set to true.
+      settings: {count.nodes: '[12]'}
+    - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+  promoted-standby-lacked-commits:
+    - text: >-
+        Make commits wait for more standbys: raise number-sync-standbys (sync_standbys in Outlast). If that is not
+        possible, fence the old primary before promoting a standby.

@@ -165,7 +165,7 @@ class PgpoolRemedies(RemedyCatalog):
         if is_unsafe and "failover_command" in PGPOOL.of(self.spec):
             return "Make failover_command power off the old primary's host before it promotes a standby."
         if self.is_caused_by("no-watchdog-quorum"):
-            return "Run three Pgpool-II instances in separate failure domains."
+            return "Make sure that no single failure can take out a majority of the Pgpool-II instances."
         return super().advice()
 
     def _no_replication_check(self) -> Iterator[Remedy]:

@@ -8,7 +8,26 @@ changes:
   standby-health-check-failed: [health_check_period, health_check_timeout, health_check_max_retries]
   health-check-failed: [health_check_period, health_check_timeout, health_check_max_retries]
 
+steps:
+  detection: {log: pgpool, match: 'health check failed on node|execute command: '}
+  # Pgpool-II holds no election: its failover command chooses a standby and promotes it.
+  election: {log: pgpool, match: 'execute command: '}
+
 rules:
+  - id: failover-disallowed
+    explains: [outage, no-failover]
+    facts: [primary-stayed, same-primary, no-primary]
+    cause: >-
+      Pgpool-II could not reach backend {backend}, and did not detach it because backend_flag{backend} is
+      DISALLOW_TO_FAILOVER. It refuses new sessions while an attached backend is unreachable; {outcome}.
+    when:
+      - log: pgpool
+        match: '(node_id:|failed on node) (?P<backend>\d+) .*failover is disallowed'
+    quote:
+      - {log: pgpool, match: 'failed to create a backend'}
+    remedy: Set pgpool.backend_flag{backend} to ALLOW_TO_FAILOVER, so that Pgpool-II can detach the server.
+    permanent: true
+
   - id: no-watchdog-quorum
     explains: [outage, no-failover]
     facts: [primary-stayed, same-primary, no-primary]
@@ -17,7 +36,10 @@ rules:
       - {log: pgpool, match: 'is changed to quarantine node request by watchdog'}
     quote:
       - &check-failed {log: pgpool, match: 'health check failed on node \d+'}
-    remedy: Run three Pgpool-II instances in separate failure domains.
+    remedy:
+      - text: Run three Pgpool-II instances.
+        unless: {count.pgpool: '[3-9]|\d\d+'}
+      - text: Make sure that no single failure can take out a majority of the Pgpool-II instances.
 
   - id: failover-hangs
     explains: [outage, no-failover]
@@ -31,21 +53,25 @@ rules:
   - id: not-fenced
     explains: [two-writers]
     facts: [new-primary]
-    cause: Pgpool-II could not reach {node} to fence it, so it kept accepting writes after {outcome}.
+    cause: The failover command did not fence {node}, so it accepted writes after {outcome}.
     when:
       - {log: failover, match: 'could not be fenced|was not fenced|nobody has stopped'}
     quote:
       - *check-failed
       - &promoted {log: failover, match: 'is promoted'}
-    remedy: >-
-      Set pgpool.primary_lease, so that the primary stops when it loses contact with Pgpool-II, or enable synchronous
-      replication with synchronous_standby_names (sync=on in Outlast).
+    remedy:
+      - text: Set pgpool.primary_lease, so that the primary stops when it loses contact with Pgpool-II.
+        settings: {pgpool.primary_lease: '0|'}
+      - text: Turn on synchronous replication with synchronous_standby_names (sync=on in Outlast).
+        unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
+      - text: Set synchronous_commit to on, so that commits wait for a standby.
+        settings: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
 
   - id: standby-detached
     explains: [node-behind]
-    cause: Pgpool-II detached {node} after a failed health check, and does not reattach servers automatically.
-    settings: {pgpool.auto_failback: 'off|'}
+    cause: Pgpool-II detached {node}, and does not reattach servers while auto_failback is off.
+    settings: {pgpool-ii.auto_failback|pgpool.auto_failback: 'off|'}
     when:
       - log: failover
         at: until-end
@@ -71,6 +97,7 @@ rules:
       - {log: pgpool, match: 'health check retrying on DB node'}
       - {log: processes, node: subject, match: 'commit waits for a synchronous standby'}
     remedy: Lower pgpool.health_check_period, health_check_timeout and health_check_max_retries.
+    timer: &checks pgpool-ii.health_check_period + pgpool-ii.health_check_max_retries * pgpool-ii.health_check_retry_delay
 
   - id: health-check-failed
     explains: [outage, failover]
@@ -84,3 +111,4 @@ rules:
       The delay depends on pgpool.health_check_period, health_check_timeout, health_check_max_retries and
       primary_lease. Lower them for a faster failover, or raise them to ride out a short interruption.
     fallback: true
+    timer: *checks

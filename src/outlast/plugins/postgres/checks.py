@@ -57,7 +57,7 @@ CHECKS: Final = (
         own_ops=True,
         symptom="lost-writes",
     ),
-    CheckDefinition("nodes_healthy", slowed=Slowed.EVENTS, symptom="node-behind"),
-    CheckDefinition("failovers", slowed=Slowed.EVENTS),
-    CheckDefinition("validations", slowed=Slowed.EVENTS),
+    CheckDefinition("nodes_healthy", slowed=Slowed.WAITS, symptom="node-behind"),
+    CheckDefinition("failovers", slowed=Slowed.WAITS),
+    CheckDefinition("validations", slowed=Slowed.WAITS),
 )

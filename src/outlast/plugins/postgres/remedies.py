@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
@@ -20,6 +21,7 @@ from outlast.plugins.postgres.failures import PROXIES
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast.systems.assessment import ObservedSymptom, Remedy
+from outlast.systems.defaults import _meaning
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
@@ -100,7 +102,7 @@ class RemedyCatalog:
         if kind is FindingKind.NO_REJOIN:
             return "Rebuild the node from a base backup of the primary."
         if self.is_caused_by("clients-without-timeouts"):
-            return "Configure clients with tcp_user_timeout, TCP keepalives and a query timeout."
+            return "Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout."
         if kind is FindingKind.SLOW_RECOVERY and self.mode.blocks_without(1):
             return "Add a standby, so that commits can be confirmed while one node is down."
         if kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
@@ -163,13 +165,19 @@ class RemedyCatalog:
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
         """Yield what lets a node follow the primary again."""
-        if self.is_caused_by("slot-invalidated"):
+        if (
+            self.is_caused_by("slot-invalidated")
+            and 0 <= self._amount("max_slot_wal_keep_size", "-1", "MB") < 10 * 2**30
+        ):
             yield self.parameter(
                 "max_slot_wal_keep_size",
                 "10GB",
                 "The primary may retain up to 10 GB of WAL for a disconnected standby.",
             )
-        if self.is_caused_by("wal-removed"):
+        if (
+            self.is_caused_by("wal-removed", "member-slot-dropped")
+            and self._amount("wal_keep_size", "0", "MB") < 2**30
+        ):
             yield self.parameter("wal_keep_size", "1GB", "Every node retains an additional 1 GB of WAL.")
         if not self.can_rewind():
             yield self.log_hints()
@@ -256,13 +264,21 @@ class RemedyCatalog:
         if self.mode.waits and self.mode.standbys > self.mode.count and self.symptom.rto_s:
             timeout_s = max(2, min(30, int(self.symptom.rto_s / 2)))
             cost = f"A standby that is unresponsive for {timeout_s} s is disconnected and has to reconnect."
-            yield self.parameter("wal_sender_timeout", f"{timeout_s}s", cost)
+            if not 0 < self._amount("wal_sender_timeout", "60s", "ms") <= timeout_s * 1000:
+                yield self.parameter("wal_sender_timeout", f"{timeout_s}s", cost)
 
     def unblocked_replay(self) -> Iterator[Remedy]:
         """Yield what ends a query that holds up a standby's replay."""
         if self.is_caused_by("replay-blocked") or self.hits("recovery_conflict"):
             cost = "A query on a standby is cancelled once it has blocked replay for 3 s."
-            yield self.parameter("max_standby_streaming_delay", "3s", cost)
+            if not 0 <= self._amount("max_standby_streaming_delay", "30s", "ms") <= 3000:
+                yield self.parameter("max_standby_streaming_delay", "3s", cost)
+
+    def _amount(self, name: str, default: str, unit: str) -> float:
+        """Return a parameter in bytes or milliseconds. unit: that of a bare number."""
+        value = self.mode.parameters.get(name, default)
+        amount = _meaning(value + unit if value[-1:].isdigit() else value)
+        return amount if isinstance(amount, float) else math.inf
 
     def can_rewind(self) -> bool:
         """Return whether pg_rewind has the checksums or hint bits that it needs."""

@@ -109,7 +109,19 @@ class RepmgrRemedies(RemedyCatalog):
                 {"repmgr.connection_check_type": "ping"},
                 "repmgrd no longer detects a primary that accepts connections but cannot run queries.",
             )
+        yield from self._connect_timeout()
         yield from super().for_no_failover()
+
+    def _connect_timeout(self) -> Iterator[Remedy]:
+        if self.is_caused_by("no-connect-timeout"):
+            options = {
+                **settings.connection_options(self.spec),
+                "connect_timeout": settings.CONNECT_TIMEOUT_S,
+            }
+            yield Remedy(
+                {"repmgr.conninfo": " ".join(f"{name}={value}" for name, value in options.items())},
+                f"A health check fails if it cannot connect within {settings.CONNECT_TIMEOUT_S} s.",
+            )
 
     def for_needless_failover(self) -> Iterator[Remedy]:
         """Yield a second opinion on the primary, and attempts that outlast the fault."""
@@ -145,6 +157,7 @@ class RepmgrRemedies(RemedyCatalog):
 
     def faster_failover(self) -> Iterator[Remedy]:
         """Yield as many attempts to reconnect as fit into the RTO."""
+        yield from self._connect_timeout()
         if (target_s := self.target_s()) is None:
             return
         look_s, attempts, pause_s = settings.timing(self.spec).values()
@@ -164,7 +177,7 @@ class RepmgrRemedies(RemedyCatalog):
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.is_caused_by("no-majority"):
             return (
                 "repmgrd promotes a standby only if it can reach a majority of the nodes, including one in the "
-                "primary's location. Add a witness in that location, or put all nodes in the same location."
+                "primary's location. Keep a witness reachable in that location, or put all nodes in the same location."
             )
         if self.symptom.kind is FindingKind.NO_REJOIN:
             return "Run repmgr node rejoin --force-rewind on the node, or clone it again."

@@ -3,10 +3,15 @@
 changes:
   failover-disabled: [failover]
   connection-check-hung: [connection_check_type]
+  no-connect-timeout: [conninfo]
   not-fenced: [child_nodes_disconnect_command]
   fenced-too-late: [sync, synchronous_commit]
   reconnect-attempts: [reconnect_attempts]
   health-check-failed: [reconnect_attempts, primary_visibility_consensus]
+
+steps:
+  detection: {log: repmgrd, node: other, match: 'unable to reconnect to node'}
+  election: {log: repmgrd, node: other, match: 'will now promote itself|this node is promotion candidate, promoting'}
 
 rules:
   - id: failover-disabled
@@ -16,7 +21,11 @@ rules:
     when:
       - {log: repmgrd, node: other, match: 'not configured for automatic failover|automatic failover disabled for this node|repmgrd on this node is paused'}
       - &hit {log: fault, node: subject, match: '^(host_|net_|process_|power_loss)'}
-    remedy: Set repmgr.failover to automatic, and unpause repmgrd.
+    remedy:
+      - text: Set repmgr.failover to automatic.
+        unless: {repmgr.failover: automatic}
+      - text: Unpause repmgrd with repmgr service unpause.
+        settings: {repmgr.failover: automatic}
     permanent: true
 
   - id: no-majority
@@ -32,7 +41,10 @@ rules:
       - *hit
     quote:
       - &gave-up {log: repmgrd, node: other, match: 'unable to reconnect to node'}
-    remedy: Add a witness in the primary's location.
+    remedy:
+      - text: Add a witness in the primary's location.
+        unless: {count.witness: '.+'}
+    permanent: true
 
   - id: primary-still-visible
     explains: [outage, no-failover]
@@ -52,13 +64,34 @@ rules:
       repmgrd did not detect that {node} was down, because its health check query blocked on a connection that has no
       TCP timeout.
     when:
-      - {log: fault, node: subject, lasting: true, match: '^(host_|power_loss|net_partition kind=isolate .*peers=all|net_blackhole .*peers=all)'}
+      - {log: fault, node: subject, lasting: true, match: &silent '^(host_|power_loss|net_partition kind=isolate .*peers=all|net_blackhole .*peers=all)'}
     unless:
       - {log: repmgrd, node: other, at: start, match: &upstream-lost 'unable to connect to upstream node'}
       - *gave-up
     quote:
       - {log: postgresql, node: other, match: 'terminating walreceiver due to timeout'}
     remedy: Add tcp_user_timeout and keepalives to repmgr.conninfo, or set repmgr.connection_check_type to ping.
+    permanent: true
+
+  # repmgr adds a connect_timeout of its own to its attempts to reconnect, but not to the check that starts them.
+  - id: no-connect-timeout
+    explains: [outage, no-failover]
+    settings:
+      repmgr.connection_check_type: 'ping|connection|'
+      repmgr.conninfo: '(?!.*(connect_timeout|tcp_user_timeout)=[1-9]).+'
+    cause: >-
+      repmgrd did not notice in time that {node} was unreachable. Its conninfo has no connect_timeout, so its health
+      check waited for the operating system to give up on the connection; {outcome}.
+    when:
+      - {log: fault, node: subject, lasting: true, match: *silent}
+    unless:
+      - {log: repmgrd, node: other, at: first-quarter, match: *upstream-lost}
+      - {log: fault, node: other, match: '^(host_|process_|power_loss)'}
+    quote:
+      - {log: repmgrd, node: other, match: 'unable to ping'}
+      - {log: repmgrd, node: other, match: *upstream-lost}
+    remedy: Add connect_timeout=2 to conninfo in the repmgr.conf of every node.
+    permanent: true
 
   - id: promotion-failed
     explains: [outage, no-failover]
@@ -76,9 +109,14 @@ rules:
     when:
       - &promoting {log: repmgrd, node: other, match: &promotes 'will now promote itself|this node is promotion candidate, promoting'}
     quote: [*gave-up]
-    remedy: &fence >-
-      List the standbys in synchronous_standby_names (sync=on in Outlast), and set child_nodes_disconnect_command in
-      repmgr.conf to a script that stops PostgreSQL (repmgr.child_nodes_disconnect_command=fence).
+    remedy: &fence
+      - text: List the standbys in synchronous_standby_names (sync=on in Outlast).
+        unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
+      - text: Set synchronous_commit to on, so that commits wait for a standby.
+        settings: {postgresql.synchronous_commit: 'off|local'}
+      - text: >-
+          Set child_nodes_disconnect_command in repmgr.conf to a script that stops PostgreSQL
+          (repmgr.child_nodes_disconnect_command=fence).
     permanent: true
 
   - id: not-fenced
@@ -90,6 +128,7 @@ rules:
       - *promoting
       - {log: fault, node: subject, at: end, match: '^net_partition .*clients=none'}
     remedy: *fence
+    permanent: true
 
   - id: fenced-too-late
     explains: [two-writers]
@@ -100,9 +139,12 @@ rules:
     quote:
       - *gave-up
       - {log: repmgrd, node: subject, match: 'child_nodes_disconnect_command'}
-    remedy: >-
-      List the standbys in synchronous_standby_names (sync=on in Outlast), or lower
-      repmgr.child_nodes_disconnect_timeout.
+    remedy:
+      - text: List the standbys in synchronous_standby_names (sync=on in Outlast).
+        unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
+      - text: Set synchronous_commit to on, so that commits wait for a standby.
+        settings: {postgresql.synchronous_commit: 'off|local'}
+      - text: Lower repmgr.child_nodes_disconnect_timeout.
 
   - id: timeline-forked
     explains: [node-behind]
@@ -117,7 +159,7 @@ rules:
   - id: reconnect-attempts
     explains: [outage]
     facts: [new-primary]
-    cause: repmgrd tried to reconnect to {node} for reconnect_attempts × reconnect_interval before it failed over; {outcome}.
+    cause: repmgrd failed over only after all its attempts to reconnect to {node} had failed; {outcome}.
     when:
       - *gave-up
       - {log: repmgrd, node: other, at: second-half, match: *promotes}
@@ -125,11 +167,15 @@ rules:
       - &lost {log: repmgrd, node: other, match: *upstream-lost}
     remedy: Lower repmgr.reconnect_attempts and repmgr.reconnect_interval.
     fallback: true
+    timer: repmgr.reconnect_attempts * repmgr.reconnect_interval + -1 * repmgr.reconnect_interval
 
   - id: health-check-failed
     explains: [failover]
     cause: All of repmgrd's attempts to reconnect to {node} failed; {outcome}.
     when: [*gave-up, *promoting]
     quote: [*lost]
-    remedy: Raise repmgr.reconnect_attempts, and turn on repmgr.primary_visibility_consensus.
+    remedy:
+      - text: Raise repmgr.reconnect_attempts.
+      - text: Turn on repmgr.primary_visibility_consensus.
+        unless: {repmgr.primary_visibility_consensus: 'on|1'}
     fallback: true

@@ -145,7 +145,7 @@ def _writers(history: History, writers: tuple[TwoWriters, ...]) -> Iterator[Narr
         yield NarrativeEvent(
             seconds_in(history, writer.start_ns),
             "loss",
-            f"Split brain: {writer.node or 'a node'} had been replaced, but kept accepting writes until "
+            f"Split brain: {writer.node or 'a node'} had been replaced, but accepted writes until "
             f"{seconds_in(history, writer.end_ns):.1f} s ({plural(len(writer.ops), 'write')}).",
         )
 

@@ -6,17 +6,48 @@ changes:
   proxy-slow-to-switch: [inter]
 
 rules:
+  - id: proxy-slow-to-switch
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: 'haproxy|pgbouncer'}
+    cause: Although {outcome}, clients had to wait until HAProxy's health checks marked {server} as up.
+    when:
+      - {log: haproxy, at: end, match: '^Server write/(?P<server>\S+) is UP'}
+    unless:
+      - &proxy-hit {log: fault, node: proxy, match: '.'}
+    quote:
+      - &marked-down {log: haproxy, match: '^Server write/(?P<node>\S+) is DOWN'}
+    remedy: &check-sooner
+      - text: Lower haproxy.inter, haproxy.fastinter and haproxy.downinter.
+      - text: Lower haproxy.rise, the number of checks that a server must pass.
+        unless: {haproxy.rise: '1'}
+    timer: haproxy.downinter + haproxy.rise * haproxy.fastinter + -1 * haproxy.fastinter
+
+  - id: proxy-slow-to-switch
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: 'haproxy|pgbouncer'}
+    cause: Although {outcome}, HAProxy's health checks did not mark it as up in time.
+    when:
+      - *marked-down
+      - {log: haproxy, match: '^(proxy|backend) write has no server available'}
+    unless:
+      - &marked-up {log: haproxy, match: '^Server write/\S+ is UP'}
+      - *proxy-hit
+    remedy: *check-sooner
+
   - id: proxy-kept-sessions
     explains: [outage]
     facts: [slow-route]
     settings: {route: 'haproxy|pgbouncer', haproxy.shutdown_sessions: 'off'}
     cause: HAProxy marked {node} as down but left its sessions open, so clients stayed connected to it although {outcome}.
     when:
-      - &marked-down {log: haproxy, match: '^Server write/(?P<node>\S+) is DOWN'}
+      - *marked-down
+      - *marked-up
     quote:
-      - &marked-up {log: haproxy, match: '^Server write/\S+ is UP'}
       - {log: client, match: 'in a read-only transaction'}
     remedy: Set haproxy.shutdown_sessions to on (in haproxy.cfg, on-marked-down shutdown-sessions).
+    permanent: true
 
   - id: pooler-login-retry
     explains: [outage]
@@ -28,7 +59,10 @@ rules:
     quote:
       - {log: pgbouncer, match: 'closing because: (connect failed|server conn crashed|login failed|connect timeout)'}
       - *marked-up
-    remedy: Lower pgbouncer.server_login_retry, for example to 1 s.
+    remedy:
+      - text: Lower pgbouncer.server_login_retry, for example to 1 s.
+        unless: {pgbouncer.server_login_retry: '0(\.\d+)?|1(\.0+)?'}
+    timer: pgbouncer.server_login_retry
 
   - id: pooler-kept-sessions
     explains: [outage]
@@ -38,6 +72,8 @@ rules:
     when:
       - {log: client, at: second-half, match: 'in a read-only transaction'}
     remedy: Run RECONNECT on PgBouncer after a failover or switchover, or lower pgbouncer.server_lifetime.
+    permanent: true
+    permanent_after_s: 10
 
   - id: proxy-health-check-failed
     explains: [outage]
@@ -49,17 +85,17 @@ rules:
     quote:
       - {log: haproxy, match: '^(proxy|backend) write has no server available'}
       - *marked-up
-    remedy: Raise haproxy.fall or haproxy.timeout_check. The check queries the cluster manager, so it fails whenever the manager is down.
+    remedy: Raise haproxy.fall or haproxy.timeout_check.
 
   - id: proxy-down
     explains: [outage]
     facts: [primary-stayed]
     settings: {route: 'haproxy|pgbouncer|pgpool'}
-    cause: The proxy or pooler that clients connect through was down, while {outcome}.
+    cause: A proxy or pooler was down, while {outcome}.
     when:
       - {log: fault, node: proxy, at: start, match: &down '^(host_|process_(kill|pause)|power_loss)'}
-      - {log: fault, node: proxy, at: second-half, match: *down}
-    remedy: Run a second proxy or pooler on another host, and configure clients with both addresses.
+      - {log: fault, node: proxy, at: second-half, timer: true, match: *down}
+    remedy: Make sure that clients can switch to a second proxy or pooler on another host.
 
   - id: clients-without-timeouts
     explains: [outage]
@@ -67,15 +103,5 @@ rules:
     cause: Clients kept waiting for a response from {node}, although {outcome}.
     when:
       - {log: fault, node: subject, at: second-half, match: '^(host_|net_|process_pause|power_loss)'}
-    remedy: Configure clients with tcp_user_timeout, TCP keepalives and a query timeout.
+    remedy: Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout.
     fallback: true
-
-  - id: proxy-slow-to-switch
-    explains: [outage]
-    facts: [slow-route]
-    settings: {route: 'haproxy|pgbouncer'}
-    cause: HAProxy's health checks were slow to detect the new primary, although {outcome}.
-    when:
-      - {log: haproxy, at: end, match: '^Server write/\S+ is UP'}
-    quote: [*marked-down]
-    remedy: Lower haproxy.inter, haproxy.downinter and haproxy.rise.

@@ -15,7 +15,10 @@ rules:
     cause: The disk of {node} was full, so PostgreSQL could not write; {outcome}.
     when:
       - {log: postgresql, node: subject, match: '(PANIC|FATAL|ERROR): .*No space left on device'}
-    remedy: &free-space Alert on low disk space, and limit the WAL that slots retain with max_slot_wal_keep_size.
+    remedy: &free-space
+      - text: Alert on low disk space.
+      - text: Limit the WAL that slots retain with max_slot_wal_keep_size.
+        settings: {postgresql.max_slot_wal_keep_size: '-1'}
     permanent: true
 
   - id: standby-disk-full
@@ -37,9 +40,7 @@ rules:
 
   - id: slot-invalidated
     explains: [node-behind, stale-reads]
-    cause: >-
-      The replication slot of {node} was invalidated because it retained more WAL than allowed, and the WAL that {node}
-      needs has been removed.
+    cause: The replication slot of {node} was invalidated, so {node} can no longer stream from it.
     when:
       - log: postgresql
         node: subject
@@ -53,13 +54,18 @@ rules:
         at: until-end
         match: 'invalidating (obsolete replication )?slot "(?P<slot>[^"]+)"'
       - &exceeds {log: postgresql, node: other, at: until-end, match: "restart_lsn .* exceeds the limit"}
-    remedy: &keep-wal Raise max_slot_wal_keep_size, or set restore_command on the standbys. Rebuild this node from a base backup.
+    remedy: &keep-wal
+      - text: Raise max_slot_wal_keep_size.
+        unless: {postgresql.max_slot_wal_keep_size: '-1'}
+      - text: A restore_command on the standbys would let them fetch removed WAL from an archive.
+        unless: {backup: 'on', postgresql.restore_command: '.+'}
+      - text: Rebuild this node from a base backup.
     permanent: true
 
   # A standby that can still use the slot, or whose manager has made it again, only sees that the segment is gone.
   - id: slot-invalidated
     explains: [node-behind, stale-reads]
-    cause: The slot {slot} was invalidated because it retained more WAL than allowed, and the WAL that {node} needs has been removed.
+    cause: The slot {slot} was invalidated, and the WAL that {node} needs has been removed.
     when:
       - *invalidated
       - &segment-removed
@@ -76,7 +82,11 @@ rules:
     explains: [node-behind, stale-reads]
     cause: The primary has removed WAL that {node} still needs.
     when: [*segment-removed]
-    remedy: Use replication slots, raise wal_keep_size, or set restore_command on the standbys. Rebuild this node from a base backup.
+    remedy:
+      - text: Raise wal_keep_size.
+      - text: A restore_command on the standbys would let them fetch removed WAL from an archive.
+        unless: {backup: 'on', postgresql.restore_command: '.+'}
+      - text: Rebuild this node from a base backup.
     permanent: true
 
   - id: timeline-forked
@@ -98,7 +108,7 @@ rules:
 
   - id: shutdown-waits-for-archiver
     explains: [outage, no-failover, node-behind]
-    cause: The shutdown of {node} waited for archive_command, which did not return.
+    cause: The shutdown of {node} waited for archive_command, which hung or kept failing.
     when:
       - {log: processes, node: subject, lasting: true, match: 'shutdown waits for: .*archiver (archiving|failed)'}
     unless: &stepped-down # cut off, and replaced however long its shutdown takes
@@ -106,7 +116,7 @@ rules:
       - {log: pg_autoctl, node: subject, match: '[Nn]etwork partition'}
     quote:
       - {log: postgresql, node: subject, at: until-end, match: 'received (fast|smart) shutdown request'}
-    remedy: Add a timeout to archive_command.
+    remedy: Make sure that archive_command gives up quickly when the archive is unavailable.
     permanent: true
     permanent_after_s: 10
 
@@ -131,10 +141,10 @@ rules:
   - id: replay-blocked
     explains: [outage]
     facts: [primary-stayed]
-    settings: {postgresql.parameters.synchronous_commit: remote_apply}
+    settings: {postgresql.synchronous_commit|postgresql.parameters.synchronous_commit: remote_apply}
     cause: Commits on {node} waited for a standby to replay them, and a query on that standby blocked the replay.
     when:
-      - &replay-waits {log: processes, node: other, lasting: true, match: 'replay waits for a query'}
+      - &replay-waits {log: processes, node: other, lasting: true, timer: true, match: 'replay waits for a query'}
       - &commit-waits {log: processes, node: subject, lasting: true, match: 'commit waits for a synchronous standby'}
     quote: &conflict
       - {log: postgresql, node: other, match: 'due to conflict with recovery'}
@@ -154,7 +164,7 @@ rules:
     explains: [node-behind, stale-reads]
     cause: A query on {node} blocked its WAL replay.
     when:
-      - {log: processes, node: subject, lasting: true, match: 'replay waits for a query'}
+      - {log: processes, node: subject, lasting: true, timer: true, match: 'replay waits for a query'}
     remedy: *standby-delay
 
   - id: name-not-resolved
@@ -172,7 +182,12 @@ rules:
     cause: '{node} had no free connection slots.'
     when:
       - {log: client, at: second-half, match: 'too many clients already|remaining connection slots are reserved'}
-    remedy: Put a pooler in front of the server, or raise max_connections.
+    remedy:
+      - text: Raise max_connections.
+      - text: Or put a pooler in front of the server.
+        unless: {route: 'pgbouncer|pgpool'}
+    permanent: true
+    permanent_after_s: 10
 
   - id: synchronous-standby-wait
     explains: [outage]
@@ -182,9 +197,12 @@ rules:
     quote:
       - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
       - {log: postgresql, node: subject, match: 'parameter "synchronous_standby_names" changed'}
-    remedy: >-
-      Let any standby confirm a commit: use ANY in synchronous_standby_names (sync=quorum in Outlast). Or lower
-      wal_sender_timeout.
+      - {log: fault, at: end, timer: true, match: '^(host_|net_(partition|blackhole)|process_|walreceiver_block)'}
+    remedy:
+      - text: >-
+          Let any standby confirm a commit: use ANY in synchronous_standby_names (sync=quorum in Outlast).
+        unless: {sync: quorum, postgresql.synchronous_standby_names: 'any .*', count.nodes: '[12]'}
+      - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
     fallback: true
 
   - id: new-primary-waits-for-standby
@@ -200,19 +218,27 @@ rules:
   - id: postmaster-hung
     explains: [outage, no-failover]
     facts: [primary-stayed, same-primary, no-primary]
-    cause: The postmaster of {node} hung, so it accepted no new connections, while existing sessions kept working; {outcome}.
+    cause: The postmaster of {node} hung, so it accepted no new connections; {outcome}.
     when:
-      - {log: fault, node: subject, lasting: true, match: '^process_pause .*process=postmaster'}
+      - {log: fault, node: subject, lasting: true, timer: true, match: '^process_pause .*process=postmaster'}
 
   - id: clients-cut-off
     explains: [outage, no-failover]
     facts: [primary-stayed]
     cause: Only the clients lost their connection to {node}, so no failover was triggered.
     when:
-      - {log: fault, node: subject, at: second-half, lasting: true, match: '^net_(partition|blackhole) .*peers=clients'}
+      - {log: fault, node: subject, at: second-half, lasting: true, timer: true, match: '^net_(partition|blackhole) .*peers=clients'}
     quote:
       - {log: client, match: 'no connection within|timeout|timed out'}
     fallback: true
+
+  - id: smart-shutdown
+    explains: [outage]
+    cause: During a smart shutdown, {node} refused new connections while it waited for its sessions to end; {outcome}.
+    when:
+      - {log: postgresql, node: subject, at: start, match: 'received smart shutdown request'}
+      - {log: postgresql, node: subject, lasting: true, timer: true, match: 'the database system is shutting down'}
+    remedy: Use a fast shutdown, or shorten the time that a smart shutdown may take.
 
   - id: switchover
     explains: [outage]
@@ -239,7 +265,7 @@ rules:
   - id: asynchronous-replay
     explains: [stale-reads]
     facts: [standby]
-    settings: {postgresql.parameters.synchronous_commit: '(?!remote_apply).*'}
+    settings: {postgresql.synchronous_commit|postgresql.parameters.synchronous_commit: '(?!remote_apply).*'}
     cause: '{node} is a standby, and commits do not wait until it has replayed them.'
     when:
       - {log: finding, match: stale}
@@ -272,7 +298,9 @@ rules:
       - {log: finding, match: '\(slot-gone\)'}
     quote: &new-timeline
       - {log: postgresql, match: 'selected new timeline ID'}
-    remedy: Use a failover slot (PostgreSQL 17 and later), or list the slot in Patroni's slots.
+    remedy: >-
+      Make sure that the slot is copied to the standbys before a failover, as a failover slot (PostgreSQL 17 and later)
+      or by the cluster manager.
     permanent: true
 
   - id: slot-invalidated
@@ -282,16 +310,22 @@ rules:
       - {log: finding, match: '\(slot-invalidated\)'}
     quote:
       - {log: postgresql, at: until-end, match: 'invalidating (obsolete replication )?slot'}
-    remedy: Raise max_slot_wal_keep_size, and turn on hot_standby_feedback for a slot on a standby.
+    remedy:
+      - text: Raise max_slot_wal_keep_size.
+        unless: {postgresql.max_slot_wal_keep_size: '-1'}
+      - text: Turn on hot_standby_feedback if the slot is on a standby.
+        unless: {postgresql.hot_standby_feedback: 'on'}
     permanent: true
 
   - id: consumer-ahead-of-standby
     explains: [change-stream]
-    cause: The consumer received commits that had not reached a standby, and the failover discarded them.
+    cause: The consumer received commits that had not reached the promoted standby, and the failover discarded them.
     when:
       - {log: finding, match: '\(ahead-of-standby\)'}
     quote: *new-timeline
-    remedy: Set synchronized_standby_slots (PostgreSQL 17 and later).
+    remedy:
+      - text: Set synchronized_standby_slots (PostgreSQL 17 and later).
+        unless: {postgresql.synchronized_standby_slots|postgresql.parameters.synchronized_standby_slots: '.+'}
     permanent: true
 
   - id: slot-behind-consumer
@@ -317,15 +351,20 @@ rules:
 
   - id: asynchronous-replication
     explains: [lost-writes]
-    cause: Replication was asynchronous, so {node} acknowledged commits that no standby had received; {outcome}.
+    cause: >-
+      Replication was asynchronous at the time: {node} had no synchronous standby, and acknowledged commits without
+      waiting for one; {outcome}.
     when:
       - {log: finding, match: 'cause: async\b'}
     quote: &takeover
       - {log: fault, node: subject, match: '.'}
       - {log: postgresql, node: other, match: 'selected new timeline ID'}
-    remedy: >-
-      Turn on synchronous replication: list the standbys in synchronous_standby_names (sync=on in Outlast). To never
-      fall back to asynchronous commits, keep them listed while they are down (sync=strict).
+    remedy:
+      - text: >-
+          Turn on synchronous replication: list the standbys in synchronous_standby_names (sync=on in Outlast).
+        unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
+      - text: To never fall back to asynchronous commits, keep the standbys listed while they are down (sync=strict).
+        unless: {sync: 'strict|quorum'}
     permanent: true
 
   - id: asynchronous-commit
@@ -334,7 +373,11 @@ rules:
     when:
       - {log: finding, match: 'cause: (synchronous_commit-off|unflushed)'}
     quote: *takeover
-    remedy: Set synchronous_commit to on.
+    remedy:
+      - text: Set synchronous_commit to on.
+        settings: {postgresql.synchronous_commit: 'off|local'}
+      - text: Remove the override of synchronous_commit on {node}.
+        unless: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
 
   - id: fsync-off
@@ -343,18 +386,23 @@ rules:
     when:
       - {log: finding, match: 'cause: fsync-off'}
     quote: *takeover
-    remedy: Set fsync to on.
+    remedy:
+      - text: Set fsync to on.
+        unless: {postgresql.fsync: 'on'}
     permanent: true
 
   - id: promoted-standby-lacked-commits
     explains: [lost-writes]
     facts: [new-primary]
-    cause: A standby confirmed the commits of {node}, but the promoted node did not have them; {outcome}.
+    cause: The promoted node did not have all commits that {node} had acknowledged; {outcome}.
     when:
       - {log: finding, match: 'cause: rewound'}
     quote: *takeover
-    remedy: >-
-      Make commits wait for more standbys: raise the number in synchronous_standby_names (sync_standbys in Outlast). If
-      they already wait for all, fence the old primary before promoting a standby.
+    remedy:
+      - text: >-
+          Make commits wait for more standbys: raise the number in synchronous_standby_names (sync_standbys in Outlast).
+        settings: {sync_standbys: '1'}
+        unless: {count.nodes: '[12]'}
+      - text: Make sure that the old primary is fenced before a standby is promoted.
     permanent: true
     fallback: true

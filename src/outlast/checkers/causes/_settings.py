@@ -1,0 +1,60 @@
+"""What a run's settings mean for a rule: whether it applies, which advice is left, and how long its timer is."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from outlast.checkers.causes.rules import _Advice
+from outlast.history.wording import joined
+
+_UNIT_S: Final = {"": 1, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
+_AMOUNT: Final = re.compile(rf"(-?\d+(?:\.\d+)?) ?({'|'.join(_UNIT_S)})")
+
+
+def value_of(key: str, settings: Mapping[str, str]) -> str | None:
+    """Return a setting's value, or None. Of several names separated by ``|``, the first with a value counts."""
+    return next((settings[name] for name in key.split("|") if name in settings), None)
+
+
+def remedy_text(
+    remedy: str | Sequence[_Advice] | None, settings: Mapping[str, str], *, is_complete: bool
+) -> str | None:
+    """Return the advice that the cluster does not follow yet, or None.
+
+    Args:
+        remedy: A rule's.
+        settings: The run's.
+        is_complete: Whether a missing setting is unset. Otherwise it is unknown. Pieces of advice may exclude each
+            other, so only the first that depends on an unknown setting is given, with a caveat.
+    """
+    if remedy is None or isinstance(remedy, str):
+        return remedy
+    texts, caveat = [], ""
+    for advice in remedy:
+        values = {key: value_of(key, settings) for key in (*advice.settings, *advice.unless)}
+        unknown = [key for key, value in values.items() if value is None and not is_complete]
+        applies = all(
+            key in unknown or bool(pattern.fullmatch(values[key] or "")) == wanted
+            for conditions, wanted in ((advice.settings, True), (advice.unless, False))
+            for key, pattern in conditions.items()
+        )
+        if applies and not (unknown and caveat):
+            texts.append(advice.text)
+            if unknown:
+                names = joined([key.partition("|")[0] for key in unknown])
+                caveat = f" Outlast could not read {names}, so check whether this is already configured."
+    return " ".join(texts) + caveat or None
+
+
+def timer_s(formula: str, settings: Mapping[str, str]) -> float:
+    """Return the seconds of a sum of products of settings and numbers; 0 if a setting is unknown."""
+    total_s = 0.0
+    for term in formula.split(" + "):
+        amounts = [_AMOUNT.fullmatch(value_of(factor, settings) or factor) for factor in term.split(" * ")]
+        if not all(amounts):
+            return 0.0
+        total_s += math.prod(float(amount[1]) * _UNIT_S[amount[2]] for amount in amounts if amount)
+    return total_s

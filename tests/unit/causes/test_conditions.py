@@ -1,0 +1,168 @@
+"""Causes and advice depend on the run's facts and settings. Without a rule, the step of the failover is named."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+from histories import Story, fault, refused, s, seen, steady
+
+from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.causes._settings import remedy_text, timer_s
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.causes.diagnosis import Diagnostician
+from outlast.config.loader import load_cluster
+from outlast.config.serialise import to_document
+from outlast.history.cluster_logs import LOG_RULES
+from outlast.history.history import NodeObservation, Said
+from outlast.history.store import RunDocument
+from outlast.run.cause_rules import diagnostician_for, rules_of
+from outlast.systems.registry import system_names
+
+PROMOTED = seen(25, "n2", "primary", 2)
+CAME_BACK = seen(39.9, "n1", "primary", 1)
+
+
+def patroni(*settings: str) -> Diagnostician:
+    cluster = to_document(load_cluster("patroni", settings))
+    return diagnostician_for(RunDocument("d", "patroni", "fast", 1, "", "", cluster=cluster))
+
+
+def advice(run: Diagnostician, rule_id: str) -> str:
+    rule = next(rule for rule in run.rules if rule.id == rule_id)
+    return remedy_text(rule.remedy, run.settings, is_complete=run.knows_settings) or ""
+
+
+def cause_of(
+    run: Diagnostician,
+    probes: Sequence[NodeObservation],
+    *said: Said,
+    limit: float = 5,
+    name: str = "host_power_off",
+) -> Cause:
+    """Return the cause of an outage from 20 s to 40 s, which begins with a fault on the primary n1."""
+    before = [seen(0, "n1", "primary", 1), seen(0, "n2", "standby", 1), seen(20.2, "n1", "", 0)]
+    story = Story(
+        [*steady(0, 20), *refused(20, 40)], faults=[fault(20, name)], observations=[*before, *probes], end=45
+    )
+    evidence = (Evidence("", (), {"from_s": 20.0, "until_s": 40.0}),)
+    finding = Finding("outage", Verdict.FAIL, "", 20.0, limit, evidence=evidence)
+    return run.cause_of(finding, replace(story.history(), said=said))
+
+
+@pytest.mark.parametrize(
+    ("rule", "text", "lacking", "having"),
+    [
+        ("woke-as-primary", "synchronous_mode", "sync=off", "sync=on"),
+        ("asynchronous-replication", "Turn on", "sync=off", "sync=quorum"),
+        ("asynchronous-replication", "synchronous_mode_strict", "sync=on", "sync=strict"),
+        ("demoted-on-dcs-loss", "failsafe_mode", "sync=on", "patroni.failsafe_mode=true"),
+        ("restarted-in-place", "primary_start_timeout", "sync=on", "patroni.primary_start_timeout=0"),
+        ("wal-removed", "use_slots", "patroni.postgresql.use_slots=false", "sync=on"),
+        ("leader-key-ttl", "ttl", "profile=default", "profile=fast"),
+        ("dcs-down", "three or five", "dcs=1", "dcs=3"),
+        ("synchronous-standby-wait", "quorum", "nodes=3", "nodes=2"),
+    ],
+)
+def test_advice_is_given_only_where_it_changes_something(
+    rule: str, text: str, lacking: str, having: str
+) -> None:
+    assert text in advice(patroni(lacking), rule)
+    assert text not in advice(patroni(having), rule)
+
+
+@pytest.mark.parametrize("system", system_names())
+def test_advice_to_turn_something_on_always_has_a_condition(system: str) -> None:
+    for rule in rules_of(system):
+        if rule.settings or rule.remedy is None:
+            continue
+        pieces = rule.remedy
+        texts = (
+            [pieces] if isinstance(pieces, str) else [p.text for p in pieces if not (p.settings or p.unless)]
+        )
+        assert not re.search(r"(?i)turn on|enable|set \S+ to (on|true|\d)", " ".join(texts)), rule.id
+
+
+def test_advice_for_an_attached_cluster_names_the_settings_that_are_unknown() -> None:
+    cluster = to_document(load_cluster("patroni", ["sync=on"]))
+    run = diagnostician_for(
+        RunDocument("d", "attached", "", 1, "", "", cluster=cluster, notes={LOG_RULES: "patroni"})
+    )
+    assert "could not read patroni.failsafe_mode" in advice(run, "demoted-on-dcs-loss")
+    assert "could not read watchdog" in advice(run, "manager-down-without-watchdog")
+    assert "Turn on" not in advice(run, "asynchronous-replication")
+
+
+def test_a_timer_is_computed_from_settings_with_their_units() -> None:
+    assert timer_s("a + n * b + -1 * b", {"a": "1min", "n": "3", "b": "500ms"}) == 61
+    assert timer_s("a + unknown", {"a": "1min"}) == 0
+
+
+@pytest.mark.parametrize(("retry", "is_permanent"), [("15", True), ("1", False)])
+def test_a_timer_that_uses_up_the_limit_rules_out_overload(retry: str, is_permanent: bool) -> None:
+    run = Diagnostician(rules_of("patroni"), {"route": "pgbouncer", "pgbouncer.server_login_retry": retry})
+    cause = cause_of(
+        run, [PROMOTED], Said(s(35), "b", "pgbouncer", "server login has been failing"), limit=15
+    )
+    assert (cause.rule, cause.permanent) == ("pooler-login-retry", is_permanent)
+
+
+def test_a_watchdog_reset_is_not_called_a_crash() -> None:
+    restart = [
+        Said(s(36), "n1", "patroni", "INFO: starting primary after failure"),
+        Said(s(39), "n1", "postgresql", "database system is ready to accept connections"),
+    ]
+    reset = Said(s(20), "n1", "watchdog", "no keepalive for 17 s: resetting the host")
+    assert cause_of(patroni(), [CAME_BACK], *restart, name="dcs_pause").rule == "restarted-in-place"
+    cause = cause_of(patroni(), [CAME_BACK], reset, *restart, name="dcs_pause")
+    assert cause.sentence.startswith("The watchdog reset n1")
+    assert "primary_start_timeout" not in str(cause.remedy)
+
+
+@pytest.mark.parametrize(("up_s", "rule"), [(26, "proxy-kept-sessions"), (39.8, "proxy-slow-to-switch")])
+def test_open_sessions_are_blamed_only_if_the_proxy_had_found_the_new_primary(up_s: float, rule: str) -> None:
+    run = Diagnostician(rules_of("patroni"), {"route": "haproxy", "haproxy.shutdown_sessions": "off"})
+    lines = (
+        Said(s(24), "h", "haproxy", "Server write/n1 is DOWN"),
+        Said(s(up_s), "h", "haproxy", "Server write/n2 is UP"),
+    )
+    assert cause_of(run, [PROMOTED], *lines).rule == rule
+
+
+@pytest.mark.parametrize(
+    ("options", "noticed_s", "rule"),
+    [("", 38, "no-connect-timeout"), ("", 23, None), ("connect_timeout=2", 38, None)],
+)
+def test_a_missing_connect_timeout_is_blamed_only_for_late_detection(
+    options: str, noticed_s: float, rule: str | None
+) -> None:
+    run = Diagnostician(rules_of("repmgr"), {"repmgr.conninfo": f"host=n1 {options}"})
+    assert (
+        cause_of(run, [], Said(s(noticed_s), "n2", "repmgrd", "unable to connect to upstream node")).rule
+        == rule
+    )
+
+
+def test_a_backend_that_may_not_be_detached_is_named() -> None:
+    line = Said(s(21), "p", "pgpool", "health check failed on node 1 but failover is disallowed for the node")
+    assert (
+        "backend_flag1 is DISALLOW_TO_FAILOVER"
+        in cause_of(Diagnostician(rules_of("pgpool")), [], line).sentence
+    )
+
+
+@pytest.mark.parametrize(("done", "step"), list(enumerate(["detection", "election", "promotion", "routing"])))
+def test_without_a_rule_the_first_step_that_was_not_completed_is_named(done: int, step: str) -> None:
+    progress = [seen(22, "n1", "", 0, "dcs"), seen(23, "n2", "primary", 0, "dcs"), PROMOTED]
+    cause = cause_of(Diagnostician(), [seen(0, "n1", "primary", 0, "dcs"), *progress[:done]])
+    assert (cause.rule, cause.step) == (None, step)
+    assert f"stopped at {step}" in cause.text_lines()[0]
+
+
+def test_without_a_leader_lock_the_step_comes_from_the_log_or_is_unknown() -> None:
+    run = diagnostician_for(RunDocument("d", "repmgr", "", 1, "", ""))
+    gave_up = Said(s(30), "n2", "repmgrd", "unable to reconnect to node")
+    assert cause_of(run, [], gave_up).step == "election"
+    assert cause_of(Diagnostician(), [], gave_up).step == "unknown"
