@@ -12,6 +12,7 @@ from typing import Final
 from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes.cause import Cause, QuotedLine
+from outlast.checkers.durability._split_wording import CONCURRENT, split_brain_clause
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
 from outlast.report.findings import CheckResult
@@ -186,7 +187,7 @@ def _failure(check: CheckResult) -> str:
         return f"Data loss: {missing} missing{where}" + (f" (limit: {limit:,})." if limit else ".")
     if check.name == "split_brain":
         lasted = f" for {rounded_seconds(value)}" if value else ""
-        return f"Split brain: two nodes accepted writes{lasted}."
+        return f"Split brain: {split_brain_clause(check.anomalies, _details(check))}{lasted}."
     if check.name == "outage" and value is not None and limit is not None:
         if _details(check).get(NEW_CONNECTIONS):
             lasted = ("" if _details(check)["ended"] else "at least ") + seconds_beside(value, limit)
@@ -297,7 +298,9 @@ def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
     stated = f"at most {_limit_seconds(limit)}" if limit else ""
     if lasted_s or check.anomalies or check.verdict is Verdict.FAIL:
         both = next((period for period in run.two_primaries if len(period.committed or ()) == 2), None)
-        detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
+        detail = split_brain_clause(check.anomalies, _details(check))
+        if _details(check).get(CONCURRENT, both is not None):
+            detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
         return Statement(
             label, seconds_beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict
         )
@@ -328,7 +331,8 @@ def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
     names, cause = tuple(check.name for check in checks), checks[0].cause
     if cause is None or cause.rule is None:
         lines = next((check.cause.lines for check in checks if check.cause and check.cause.lines), ())
-        return Explanation(names, _where_to_look(run, checks[0]), False, lines)
+        located = next((check for check in checks if check.cause and check.cause.step), checks[0])
+        return Explanation(names, _where_to_look(run, located), False, lines)
     return Explanation(names, cause.sentence, True, cause.lines, _suggestions(run, cause))
 
 
@@ -377,7 +381,8 @@ def _where_to_look(run: RunReport, check: CheckResult) -> str:
     name = shlex.quote(PurePath(run.store).name)
     if check.cause is None:
         return f"This run has no recorded cause. Run `outlast check {name}` to look for one."
-    return f"The cause of the {check.name} failure was not identified. Read the logs in {run.store}{when}."
+    progress = f" {check.cause.sentence}" if check.cause.step else ""
+    return f"The cause of the {check.name} failure was not identified.{progress} Read the logs in {run.store}{when}."
 
 
 def _limit_seconds(limit: float) -> str:

@@ -233,10 +233,11 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     findings = [unless_unhealed(finding, history) for finding in findings]
     planned = run_checker(AsPlanned(), history, CHECK_TIMEOUT_S)
     diagnostician = diagnostician_for(document)
+    model_s = float(str(document.notes.get("model_s") or 0))
     judged = [
         each
         if each.cause is not None and each.cause.permanent
-        else excused(each, history.lateness, history.faults, history.start_ns, history)
+        else excused(each, history.lateness, history.faults, history.start_ns, history, model_s)
         for each in (diagnostician.explained(finding, history) for finding in findings)
     ]
     return judged if planned.verdict is Verdict.PASS else [*judged, diagnostician.explained(planned, history)]

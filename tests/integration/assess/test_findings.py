@@ -98,7 +98,7 @@ async def test_the_next_remedy_is_tried_when_the_smallest_does_not_help(assess: 
     ("after", "reason"),
     [
         (Happening(lost=1), "1 of 100 committed writes was lost"),
-        (Happening(two_writers_s=3.0), "Two nodes committed writes"),
+        (Happening(two_writers_s=3.0), "accepted writes"),
         (Happening(took_effect=False), "did not take effect"),
         (Happening(acked=0), "no write was acknowledged"),
         (Happening(outage_s=99.0, busy=True), "too busy"),

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from outlast.checkers.definition import definition_of
+from outlast.checkers.durability._split_wording import split_brain_clause
 from outlast.checkers.durability.lost_cause import CAUSES
 from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.timeline import Document, timeline_of
@@ -181,7 +182,7 @@ def _sighting(kind: FindingKind, check: Document, report: Document, experiment: 
     losses = _loss_causes(check)
     if kind is FindingKind.SLOW_RECOVERY and (waits := experiment.failure.needs_manual_recovery):
         sentence = f"{waits[0].upper()}{waits[1:]}."
-    elif cause.get("rule"):
+    elif cause.get("rule") or cause.get("step"):
         sentence = cause["sentence"]
     else:
         sentence = f"A write was lost because {CAUSES[losses[0]]}." if losses else ""
@@ -202,14 +203,18 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
             f"{value:,} of {report['acked_writes']:,} committed writes {'was' if value == 1 else 'were'} lost"
         )
     if kind is FindingKind.TWO_WRITERS and value:
-        return f"Two nodes committed writes at the same time for {value:.1f} s"
+        what = split_brain_clause(
+            check["anomalies"], check["evidence"][0]["details"] if check["evidence"] else {}
+        )
+        return f"{what.capitalize()} for {value:.1f} s"
     if name == "leader_changes":
         if kind is FindingKind.NO_FAILOVER:
-            return f"No standby took over until the fault was healed{stopped}"
+            return f"No standby took over{stopped}" if not value else f"There were too few failovers{stopped}"
         return f"The cluster failed over although the primary was only briefly disturbed{stopped}"
     if name == "outage":
         if kind is FindingKind.NEEDLESS_FAILOVER:
-            return f"The primary was demoted although it was healthy{stopped}"
+            what = "failed over during" if _failed_over(report) else "did not ride out"
+            return f"The cluster {what} a fault that it should tolerate{stopped}"
         ended = check["evidence"][0]["details"]["ended"]
         what = "New connections could not commit" if is_about_connections(check) else "Writes stopped"
         stop = f"{what} for {'' if ended else 'at least '}{value:.1f} s"

@@ -25,7 +25,7 @@ Ended = Literal["complete", "budget", "interrupted"]
 
 _SUSPECTED: Final = {
     FindingKind.LOST_WRITES: "Committed writes were lost in the simulation",
-    FindingKind.TWO_WRITERS: "Two nodes committed writes at the same time in the simulation",
+    FindingKind.TWO_WRITERS: "A second primary committed writes in the simulation",
     FindingKind.NO_FAILOVER: "The cluster was left without a primary in the simulation",
     FindingKind.NO_REJOIN: "A node did not rejoin in the simulation",
     FindingKind.SLOW_RECOVERY: "Writes stopped for too long in the simulation",
