@@ -9,7 +9,7 @@ from raftlog.kafka.backpressure import Backpressure
 from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
 from raftlog.kafka.leader_watch import LeaderWatch
-from raftlog.kafka.produces import ProduceService
+from raftlog.kafka.produces import ProduceService, Traffic  # noqa: F401 - Traffic was released here
 from raftlog.kafka.transaction_service import TransactionService
 from raftlog.node.node import Node
 from raftlog.node.ready_loop import ask

@@ -14,7 +14,13 @@ from raftlog.groups.rebalance import Phase
 from raftlog.groups.subscriptions import CONSUMER_PROTOCOL_TYPE, subscribed_topics
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import CALLER, group_denied, topic_denied
+from raftlog.kafka.coordinator_requests import find_coordinator  # noqa: F401 - released here
 from raftlog.kafka.errors import code
+from raftlog.kafka.group_admin_requests import (  # noqa: F401 - released here
+    delete_groups,
+    describe_groups,
+    list_groups,
+)
 from raftlog.kafka.schemas import NO_THROTTLE, make
 from raftlog.store import consumer_groups
 from raftlog.store.consumer_groups import Committed, Member

@@ -54,3 +54,39 @@ def test_a_program_runs_under_its_old_name():
 def test_a_module_that_never_existed_is_not_found():
     with pytest.raises(ModuleNotFoundError):
         import_module("outlast.systems.patroni.nonsense")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "name"),
+    [
+        ("kafka.requests", "kafka.topic_requests", "create_topics"),
+        ("kafka.broker", "kafka.produces", "Traffic"),
+        ("kafka.group_requests", "kafka.coordinator_requests", "find_coordinator"),
+        ("kafka.group_requests", "kafka.group_admin_requests", "list_groups"),
+        ("testing.conformance", "conformance", "run_file"),
+        ("testing.scenario", "scenario", "ScenarioCluster"),
+    ],
+)
+def test_raftlog_keeps_its_old_names(old, new, name):
+    assert getattr(import_module(f"raftlog.{old}"), name) is getattr(import_module(f"raftlog.{new}"), name)
+
+
+def test_the_released_compose_helpers_still_work(tmp_path):
+    from outlast.config.importers.compose_environment import take_node_variable
+    from outlast.config.importers.compose_files import read_files
+    from outlast.config.importers.draft import Draft, DraftNode
+
+    from outlast.config.importers.base import At, Source
+
+    (tmp_path / ".env").write_text("OTHER=db.yml\n")
+    (tmp_path / "compose.yml").write_text("include: [$OTHER]\n")
+    (tmp_path / "db.yml").write_text("services: {}\n")
+    files = read_files(Source.read(str(tmp_path / "compose.yml")))
+    assert [Path(source.file).name for source, _ in files] == ["compose.yml", "db.yml"]
+
+    at = At("compose.yml", 1, "")
+    draft, node = Draft(), DraftNode("db", at)
+    variables = {"ETCD_HOSTS": "a,b:1", "REPMGR_PRIMARY_HOST": "db", "SCOPE": "shop", "PGUSER": "shop"}
+    for assignment in (variables | {"PGVERSION": "17", "POSTGRESQL_MAX_CONNECTIONS": "50"}).items():
+        assert take_node_variable(draft, node, {"db"}, at, assignment)
+    assert (list(draft.dcs), node.role) == (["a:2379", "b:1"], "primary")

@@ -1,0 +1,11 @@
+"""A released function that Outlast itself does not use. ``moved.txt`` gives it its public name."""
+
+from __future__ import annotations
+
+from outlast.plugins.attached.managers import PrimaryManager
+from outlast.plugins.attached.spec import AttachedSpec
+
+
+def manager_of(attached: AttachedSpec) -> PrimaryManager | None:
+    """Return a client of an attached cluster's manager, or None if the manager is unknown."""
+    return attached.attachment.manager(attached.access) if attached.attachment else None
