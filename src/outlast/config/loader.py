@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from pydantic import JsonValue
 
+from outlast.config._preset_members import fitted
 from outlast.config.choices import OFFLINE
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, Place, parse_document, read_document, read_text
@@ -91,10 +92,13 @@ def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[Clu
 
 
 def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds | None) -> ClusterSpec:
+    written = document
     if needs is not None:
         for key, value in needs.settings.items():
             document = document.with_value((key,), value, Place(NEEDS_PLACE))
     document = apply_overrides(document, overrides, has_setting=ClusterSpec.has_setting, what="cluster")
+    if written.place(()).file.startswith(_PRESET):
+        document = fitted(written, document)
     ports = document.data.get("ports")
     if isinstance(ports, dict) and "ports_if_free" not in document.data:
         shipped = [name for name in ports if document.place(("ports", name)).file.startswith(_PRESET)]
