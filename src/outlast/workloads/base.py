@@ -186,6 +186,12 @@ class Workload:
     one process records them all, and they need not write again after a fault."""
     worker_module: ClassVar[str] = "outlast.workloads.worker"
     """The module that a worker process runs, with the paths of its configurations as arguments."""
+    _about: ClassVar[str] = ""
+    """Its description, if that is not the first paragraph of its module's docstring."""
+    _example: ClassVar[str] = "{clients: 8, rate: 100/s}"
+    """Its settings in the example that ``outlast show`` prints."""
+    _example_cluster: ClassVar[str] = ""
+    """The ``cluster`` of that example, if the workload cannot run on the default cluster."""
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)

@@ -36,6 +36,6 @@ def first_sentence(text: str) -> str:
 
 def workload_about(workload: Workload) -> str:
     """Return what a workload does: the first paragraph of its module's docstring, or else of its own."""
-    text = inspect.getdoc(inspect.getmodule(workload)) or type(workload).__doc__ or ""
+    text = workload._about or inspect.getdoc(inspect.getmodule(workload)) or type(workload).__doc__ or ""
     paragraph = " ".join(text.split("\n\n")[0].replace("``", "").split())
     return paragraph.removeprefix(f"Workload {workload.name}: ")

@@ -35,7 +35,8 @@ def as_text(kind: str, described: Description) -> str:
     for heading, key in (("In a drill file", "step"), ("To run it", "command")):
         if key in described:
             with page.section(heading):
-                page.write(f"  {literal(described[key])}\n")  # never wrapped, so that it can be copied
+                for line in described[key].split("\n"):
+                    page.write(f"  {literal(line)}\n")  # never wrapped, so that it can be copied
     return page.getvalue().rstrip("\n")
 
 

@@ -153,6 +153,7 @@ def describe_preset(name: str) -> Description:
 def describe_workload(name: str) -> Description:
     """Describe a workload with its parameters."""
     workload = WORKLOADS[name]
+    cluster = workload._example_cluster and f"cluster: {workload._example_cluster}\n"
     return {
         "name": name,
         "about": workload_about(workload),
@@ -161,7 +162,7 @@ def describe_workload(name: str) -> Description:
             for each in workload.parameters
         ],
         "checkers": list(workload.checkers),
-        "step": f"workload: {{{name}: {{clients: 8, rate: 100/s}}}}",
+        "step": f"{cluster}workload: {{{name}: {workload._example}}}",
     }
 
 

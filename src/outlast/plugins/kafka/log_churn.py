@@ -22,6 +22,7 @@ class LogChurnWorkload(RoutedWorkload):
     """Clients that come and go. Their topic has one partition."""
 
     name: ClassVar[str] = "log-churn"
+    _example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("kib", 24, "message size, in KiB"),

@@ -30,6 +30,7 @@ class LogGroupWorkload(RoutedWorkload):
     """Appends unique numbers and takes them."""
 
     name: ClassVar[str] = "log-group"
+    _example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("members", 5, "number of clients that are members of the consumer group"),

@@ -35,6 +35,7 @@ class LogTransactionsWorkload(RoutedWorkload):
     """Transactions over the partitions of one topic."""
 
     name: ClassVar[str] = "log-transactions"
+    _example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("partitions", 4, "number of partitions to write to", minimum=1),

@@ -25,6 +25,7 @@ class KvWorkload(RoutedWorkload):
     search for a linearization short."""
 
     name: ClassVar[str] = "kv"
+    _example_cluster = "etcd"
     route: ClassVar[str] = "kv-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("keys", 3, "number of keys in use at any time", minimum=1),

@@ -26,6 +26,7 @@ class LogWorkload(RoutedWorkload):
     """Appends unique numbers. Each client keeps to one partition."""
 
     name: ClassVar[str] = "log"
+    _example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("partitions", 1, "number of partitions to write to", minimum=1),

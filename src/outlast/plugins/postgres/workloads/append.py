@@ -1,4 +1,4 @@
-"""Workload ``append``: rows with unique numbers, inserted and never changed.
+"""Workload ``append``: inserts uniquely numbered rows, to find committed writes that were lost.
 
 The simplest load that can lose something. Each op inserts one row in a single round trip and a transaction of
 its own, and the reply says which node, on which timeline, took it. A number is used once, whatever came of it.

@@ -1,4 +1,4 @@
-"""Workload ``bank``: money moves between accounts, and none may appear or vanish.
+"""Workload ``bank``: transfers money between accounts, and checks that the total never changes.
 
 A read takes all balances in one statement, hence in one snapshot, at every isolation level.
 Source: Jepsen, jepsen.tests.bank.

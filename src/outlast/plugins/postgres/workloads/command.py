@@ -1,4 +1,4 @@
-"""Workload ``command``: a person's own load program, with the way to the primary in its environment.
+"""Workload ``command``: runs your own program, with the connection settings in its environment.
 
     outlast load command --lab L -- python my_load.py
     workload: {command: {argv: [python, my_load.py]}}
@@ -24,6 +24,7 @@ class CommandWorkload(ProgramWorkload):
     """Runs any program."""
 
     name: ClassVar[str] = "command"
+    _example = "{argv: [python3, app.py]}"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         Parameter("argv", "list", None, "the program to run, followed by its arguments"),
     )

@@ -1,4 +1,4 @@
-"""Workload ``counter``: adds to one number, and reads of it. Is every read a sum that can have been?"""
+"""Workload ``counter``: increments and reads a counter, and checks each read against the increments."""
 
 from __future__ import annotations
 

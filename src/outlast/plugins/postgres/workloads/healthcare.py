@@ -1,4 +1,4 @@
-"""Workload ``healthcare``: appointments are made, each with its line in the audit log, and patients are looked up.
+"""Workload ``healthcare``: books appointments with audit records, and looks up patients.
 
 A write is one transaction of two rows that belong together: the appointment of some patient with some provider, and
 the log's line about it, which carries the op's number. A read looks for patients whose names begin with S. The lab
@@ -47,6 +47,7 @@ class HealthcareWorkload(SqlWorkload):
     """Writes ``appointments`` and ``audit_log`` together and reads ``patients``."""
 
     name: ClassVar[str] = "healthcare"
+    _example_cluster = "{dataset: healthcare}"
     tables: ClassVar[tuple[str, ...]] = ("audit_log", "appointments")
     setup: ClassVar[tuple[str, ...]] = (
         f"DELETE FROM audit_log WHERE action = '{ACTION}'",

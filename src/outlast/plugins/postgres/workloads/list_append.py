@@ -1,4 +1,4 @@
-"""Workload ``list-append``: transactions that append to lists and read them whole.
+"""Workload ``list-append``: transactions that append to lists and read them, checked for isolation anomalies.
 
 The sharpest probe of isolation there is: a list shows the order of all that was written to it, so the checker can
 recover who came before whom. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021).

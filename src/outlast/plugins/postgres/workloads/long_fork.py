@@ -1,4 +1,4 @@
-"""Workload ``long-fork``: two writes, and two readers who see them in opposite orders.
+"""Workload ``long-fork``: checks whether two readers see two writes in opposite orders.
 
 Time is cut into slices. In each slice every writer writes a key of its own, once, and all clients read all keys of
 the slice in one snapshot. Seen from one node the reads form a chain. A primary shows commits in the order in which

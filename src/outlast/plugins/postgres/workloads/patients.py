@@ -32,6 +32,7 @@ class PatientsWorkload(SqlWorkload):
     """Inserts one patient an op; the record number holds the op's number, so a lost one is found by name."""
 
     name: ClassVar[str] = "patients"
+    _about = "inserts one patient at a time into the healthcare dataset."
     tables: ClassVar[tuple[str, ...]] = ("patients",)
     setup: ClassVar[tuple[str, ...]] = _SETUP
     statement: ClassVar[str] = (
@@ -53,6 +54,7 @@ class PatientsReadWorkload(SqlWorkload):
     """Reads all patients whose last name starts with S, every column; the op's value is its number."""
 
     name: ClassVar[str] = "patients-read"
+    _about = "searches the healthcare dataset for patients by the start of their last name."
     tables: ClassVar[tuple[str, ...]] = ("patients",)
     setup: ClassVar[tuple[str, ...]] = _SETUP
     statement: ClassVar[str] = (

@@ -1,4 +1,4 @@
-"""Workload ``pgbench``: PostgreSQL's own benchmark, its TPC-B-like transactions through the route.
+"""Workload ``pgbench``: runs pgbench's TPC-B-like transactions through the route.
 
 It ends at the first connection that it loses, so it is started again until the time is over, and each second with
 transactions counts as one operation done: the outage is measured to a second. Its tables are made first, with

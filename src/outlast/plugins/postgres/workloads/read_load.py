@@ -1,4 +1,4 @@
-"""Workload ``read-load``: what a report's readers ask of the read-only nodes, without end.
+"""Workload ``read-load``: runs reporting queries on the read-only nodes.
 
 Five questions in turn about the soak's table: how many rows, the greatest and least id, rows by type, the hundred
 newest, and an aggregate over all of it; 50 ms between two.

@@ -1,4 +1,4 @@
-"""Workload ``register``: reads, writes and compare-and-sets of single registers. Does it behave like one copy?"""
+"""Workload ``register``: reads, writes and compare-and-set operations on single rows, checked for linearizability."""
 
 from __future__ import annotations
 

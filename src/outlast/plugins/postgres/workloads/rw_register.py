@@ -1,4 +1,4 @@
-"""Workload ``rw-register``: transactions that write and read registers, each value written once.
+"""Workload ``rw-register``: transactions that write unique values and read them, checked for isolation anomalies.
 
 Says less than ``list-append``, since a register forgets, and does what most applications do. Source: Kingsbury and
 Alvaro, "Elle" (VLDB 2021).

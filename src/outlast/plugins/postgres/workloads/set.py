@@ -1,4 +1,4 @@
-"""Workload ``set``: adds of unique elements, and reads of the whole set. Which were lost, which seen late?"""
+"""Workload ``set``: adds unique elements to a set and reads it, to find lost elements and stale reads."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Workload ``soak-writer``: batches of rows and updates of older ones, each acknowledgement with the row's content.
+"""Workload ``soak-writer``: inserts batches of rows and updates older ones, recording the committed content.
 
 Every 500 ms a batch of ten inserts with the value ``write_batch_N-row_i``; with every fifth batch one update of the
 five oldest rows that still say INSERT. An insert's answer holds the row's id and two hashes of what the server stored:

@@ -1,4 +1,4 @@
-"""Workload ``transactions``: short transactions of one row, as many a second as the cluster takes.
+"""Workload ``transactions``: short single-row transactions, to measure throughput.
 
 The table is the one of Patroni's own test suite: a unique transaction id, some data, and the node that took it.
 """

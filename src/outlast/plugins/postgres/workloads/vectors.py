@@ -1,4 +1,4 @@
-"""Workload ``vectors``: embeddings of 1,536 numbers are stored, and the nearest neighbours of one are looked for.
+"""Workload ``vectors``: stores 1,536-dimensional embeddings and searches for nearest neighbours.
 
 An index (HNSW) finds them, so that a failover also proves the index on the node that takes over. The extension is made
 by the superuser; the PostgreSQL that comes with the wheel has it, the machine's own may not.

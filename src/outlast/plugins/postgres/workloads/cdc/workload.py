@@ -1,4 +1,4 @@
-"""Workload ``cdc``: the inserts of ``append`` into a published table, which a consumer follows (cdc_follower.py)."""
+"""Workload ``cdc``: inserts rows into a published table, and checks what a logical replication consumer receives."""
 
 from __future__ import annotations
 
@@ -51,6 +51,7 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
     """Inserts unique numbers while a pgoutput consumer streams them; needs wal_level=logical."""
 
     name: ClassVar[str] = CDC
+    _example_cluster = "{postgresql: {parameters: {wal_level: logical}}}"
     tables: ClassVar[tuple[str, ...]] = ("outlast_cdc",)
     setup: ClassVar[tuple[str, ...]] = (
         f"DROP PUBLICATION IF EXISTS {PUBLICATION}",

@@ -1,4 +1,4 @@
-"""Workload ``drivers``: every set-up of the kit places orders at once, so that all of them meet the same fault.
+"""Workload ``drivers``: runs several client drivers at once, to compare how they handle the same fault.
 
     workload: {drivers: {clients: 2, only: [pgx, pgjdbc-hardened], argv: [./my-program]}}
 
@@ -41,6 +41,7 @@ class DriversWorkload(ProgramWorkload):
     """Runs the driver kit's programs in Java, Go, JavaScript, Python and C."""
 
     name: ClassVar[str] = DRIVERS
+    _example = "{clients: 2}"
     tables: ClassVar[tuple[str, ...]] = ("outlast_orders",)
     setup: ClassVar[tuple[str, ...]] = (
         "DROP TABLE IF EXISTS outlast_orders",
