@@ -67,6 +67,12 @@ class LazyGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Return the command that the first word names, with its defaults. Raises UsageError with the closest name."""
+        if args[0] == "help" and not ctx.resilient_parsing:
+            topic = [word for word in args[1:] if word != "help" and not word.startswith("-")]
+            if not topic:
+                click.echo(ctx.get_help())
+                ctx.exit()
+            args = [topic[0], "--help"]
         name = args[0]
         command = self.get_command(ctx, name)
         if command is None and not name.startswith("-") and not ctx.resilient_parsing:

@@ -1,4 +1,4 @@
-"""Output that goes to a pipe is neither padded nor wrapped."""
+"""Output that goes to a pipe is not padded, and lists fit a terminal."""
 
 from __future__ import annotations
 
@@ -36,13 +36,21 @@ def test_no_report_has_padded_lines(tmp_path: Path) -> None:
         assert not padded(outlast_in_process("report", "-v", str(store)).out)
 
 
-def test_a_pipe_gets_one_line_for_each_row_whatever_the_terminals_width(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_a_piped_list_fits_the_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "70")
+    text = outlast("ls", "settings").out
+    assert 60 < max(map(len, text.splitlines())) <= 70
+    assert "name of the lab [cluster setting; default: lab]" in " ".join(text.split())
+
+
+def test_a_pipe_gets_one_line_for_each_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "40")
-    rows = outlast("ls", "checks").out.splitlines()
-    assert max(map(len, rows)) > 80
-    assert not [row for row in rows if row.startswith(" ")]
+    monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
+    name = "20260101T000000Z-primary-and-candidate-lost-0000"
+    save_run(
+        tmp_path / "runs" / name, partition_history(), RunDocument("d", "patroni", "fast", 1, "", "", "pass")
+    )
+    assert [row.split()[0] for row in outlast("ls", "runs").out.splitlines()] == ["name", name]
 
 
 def test_a_table_that_a_terminal_wraps_is_not_padded_either() -> None:

@@ -19,6 +19,7 @@ from outlast.faults.aim import _symbolic
 from outlast.faults.registry import faults
 from outlast.faults.valid_targets import SYMBOLIC, valid_targets
 from outlast.run.load import CLIENT_HOST
+from outlast.workloads import WORKLOADS
 
 
 def test_help_starts_with_the_first_steps_and_names_every_command() -> None:
@@ -125,3 +126,32 @@ def test_every_limit_says_which_way_it_points() -> None:
     assert listed["replicas_equal"]["direction"] is None
     assert all(row["meaning"] in schema[name]["description"] for name, row in listed.items())
     assert LIMITS["availability"].describe(0.9999) == "at least 99.99%"
+
+
+@pytest.mark.parametrize("topic", [(), ("drill",), ("ps",)])
+def test_the_help_command_prints_the_same_as_the_option(topic: tuple[str, ...]) -> None:
+    done = outlast("help", *topic)
+    assert (done.code, done.out) == (0, outlast(*topic, "--help").out)
+
+
+@pytest.mark.parametrize("name", WORKLOADS)
+def test_a_workloads_example_is_a_valid_drill(name: str, tmp_path: Path) -> None:
+    file = tmp_path / "example.yaml"
+    file.write_text(outlast("show", "workload", name).out.partition("In a drill file:\n")[2])
+    done = outlast("validate", str(file))
+    assert done.code == 0, done.err
+    assert "drill example" in done.out
+
+
+@pytest.mark.parametrize("name", ["alerts", "by-hand"])
+def test_a_drill_without_a_file_can_be_validated(name: str) -> None:
+    assert f"drill {name}: " in outlast("validate", name).out
+    assert outlast("validate", name, "--set", "nodes=0").code == 64
+
+
+def test_validate_reports_the_line_of_a_mistake_in_a_pgaf_file(tmp_path: Path) -> None:
+    file = tmp_path / "broken.pgaf"
+    file.write_text("cluster {\n  monitor\n  ???\n}\n")
+    done = outlast("validate", str(file))
+    assert done.code == 64
+    assert "broken.pgaf:3" in done.err

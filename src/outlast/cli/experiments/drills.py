@@ -40,7 +40,7 @@ from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
 from outlast.config.document import Document
 from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast.experiments.drill_formats import DRILL_FORMATS, format_of
+from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
 from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
 from outlast.plugins.monitoring.services import with_monitoring
@@ -194,7 +194,7 @@ def _located(error: ConfigError, drill: DrillSpec, document: Document) -> Config
     return kind(error.reason, file=place.file, line=place.line, key=key, hint=error.hint)
 
 
-async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[CodeCheckReport]:
+def _read_foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[ForeignDrill]:
     if any(format_of(name) != suffix for name in names):
         raise ConfigError(
             f"{suffix} files cannot be combined with other drills", hint="run them in a separate command"
@@ -207,12 +207,16 @@ async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> 
         raise ConfigError(
             f"cannot apply these options, because a {suffix} file describes its own cluster", hint=hint
         )
-    runs = [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
+    return [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
+
+
+async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[CodeCheckReport]:
+    runs = _read_foreign(names, suffix, options)
     reports = []
     for name, run in zip(names, runs, strict=True):
         with Reporter(f"drill {Path(name).stem}") as progress:
             replay = ["outlast", "drill", name, *options.words()]
-            reports.append(await run.run(options.request(replay, progress, programs)))
+            reports.append(await run.run(options.request(replay, progress, options.sets)))
         if options.is_for_people:
             print_brief(OUT, reports[-1])
     return reports
@@ -234,6 +238,10 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
     return 0
 
 
+def _alerts_cluster(options: RunOptions, overrides: Sequence[str]) -> ClusterSpec:
+    return with_monitoring(load_cluster(options.system or "patroni-3dcs", overrides))
+
+
 async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
     from outlast.cli.experiments.alerts import drill_alerts, print_alerts
     from outlast.plugins.monitoring.rule_file import read_rule_file
@@ -247,8 +255,7 @@ async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
     if options.lab is not None:
         lookup.open_lab(options.lab)  # refuses a cluster that is not ours
     rules = None if options.rules_file is None else read_rule_file(options.rules_file)
-    system = options.system
-    spec = with_monitoring(load_cluster(system or "patroni-3dcs", overrides))
+    spec = _alerts_cluster(options, overrides)
     with Reporter("drill alerts") as progress:
         report = await drill_alerts(spec, options.request((), progress, overrides), rules)
     if options.as_json:

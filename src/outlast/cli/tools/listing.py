@@ -252,6 +252,7 @@ _COLUMNS: Final[Mapping[str, tuple[str, ...]]] = {
     "workloads": ("name", "about"),
     "checks": ("name", "meaning", "default", "about"),
     "commands": ("name", "about"),
+    "settings": ("key", "description"),
     "dashboards": ("name", "title", "about"),
 }
 """The fields that the table shows, where that is not all of them."""
@@ -284,7 +285,8 @@ def ls(kind: str, as_json: bool) -> None:
     shown.columns[0].no_wrap = True  # a name must stay in one piece, to be copied
     for item in items:
         shown.add_row(*(literal_text(_cell(item, key)) for key in columns))
-    OUT.print(shown)
+    # Scripts read labs and runs line by line. ERR knows the terminal's width even if stdout is a pipe.
+    OUT.print(shown, width=None if kind in ("labs", "runs") else ERR.width)
     if kind in _SHOWN and OUT.is_terminal:
         ERR.print(f"\nRun 'outlast show {kind[:-1]} NAME' for details.")
 
@@ -293,6 +295,9 @@ def _cell(item: Mapping[str, JSON], key: str) -> str:
     value = item.get(key)
     if key == "about" and isinstance(reason := item.get("available"), str):
         return f"{value} [unavailable: {reason}]"
+    if key == "description" and "scope" in item:
+        default = _cell(item, "default")
+        return f"{value} [{item['scope']} setting{default and f'; default: {default}'}]"
     if (key, value) == ("verdict", "runs"):
         return "running"
     return "" if value is None else value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import click
@@ -12,6 +14,7 @@ from outlast.cli.options import (
     bin_option,
     collect,
     duration_option,
+    fast_forward_option,
     image_option,
     json_option,
     profile_option,
@@ -20,11 +23,14 @@ from outlast.cli.options import (
     set_option,
 )
 from outlast.cli.output import print_json, say
+from outlast.cli.tools.catalogue import ALERTS_DRILL
 from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config import DrillSpec, load_any
+from outlast.config import load_any, split_overrides
 from outlast.errors import ConfigError
+from outlast.experiments.drill_formats import format_of
 from outlast.history.wording import plural
 from outlast.plugins.postgres.datasets.load import check_dataset
+from outlast.run.by_hand import BY_HAND
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -51,6 +57,7 @@ class ValidateOptions(RunOptions):
     bin_option,
     route_option,
     duration_option,
+    fast_forward_option,
     set_option,
     json_option,
 )
@@ -60,13 +67,10 @@ def validate(file: str, options: ValidateOptions) -> None:
     A drill goes through the same validation that 'outlast drill' performs before it starts a lab.
     """
     overrides = options.overrides(route=options.route, duration=options.duration)
-    loaded = load_any(file, overrides)
-    if isinstance(loaded, DrillSpec):
-        from outlast.cli.experiments.drills import plan  # here: operating a cluster needs none of it
-
-        plan(file, options, overrides)
-        described: dict[str, JSON] = {"kind": "drill", "name": loaded.name, "duration_s": loaded.duration_s}
-        summary = f"drill {loaded.name}: {plural(len(loaded.timeline), 'step')} in {loaded.duration_s:g} s"
+    is_special = file in (ALERTS_DRILL, BY_HAND) or format_of(file)
+    loaded = None if is_special else load_any(file, overrides)
+    if not isinstance(loaded, tuple):
+        described, summary = _drill(file, options, overrides)
     else:
         if options.system is not None:
             raise ConfigError(
@@ -87,6 +91,26 @@ def validate(file: str, options: ValidateOptions) -> None:
         print_json({"file": file, "valid": True, **described})
     else:
         say(f"{file}: {summary}")
+
+
+def _drill(file: str, options: ValidateOptions, overrides: Sequence[str]) -> tuple[dict[str, JSON], str]:
+    """Validate an argument of ``outlast drill``, and return its description and its summary."""
+    from outlast.cli.experiments import drills  # here: operating a cluster needs none of it
+
+    name, duration_s = Path(file).stem, None
+    if suffix := format_of(file):
+        drills._read_foreign([file], suffix, drills.DrillOptions(**asdict(options)))
+        summary = f"a valid {suffix} file"
+    elif file == ALERTS_DRILL:
+        spec = drills._alerts_cluster(options, split_overrides(overrides)[0])
+        if illegal := spec_refusal(spec):
+            raise ConfigError(illegal, file=options.system)
+        summary = f"on cluster {spec.name}"
+    else:
+        drill = drills.plan(file, options, overrides)[0].drill
+        name, duration_s = drill.name, drill.duration_s
+        summary = f"{plural(len(drill.timeline), 'step')} in {duration_s:g} s"
+    return {"kind": "drill", "name": name, "duration_s": duration_s}, f"drill {name}: {summary}"
 
 
 COMMANDS: Final = (validate,)
