@@ -177,7 +177,7 @@ class PatroniFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Add a known loss that the simulation misses, and the promotion of a standby cluster."""
         yield UntestedItem(
-            "A frozen primary resumes just after the new primary has stopped",
+            "A frozen primary resumes after a failover, while no node holds the leader key",
             "this can lose data even in strict mode with a watchdog; test it with outlast drill stale-primary-returns",
         )
         if self.spec.standby_cluster:

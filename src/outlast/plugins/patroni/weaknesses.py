@@ -57,7 +57,7 @@ WEAKNESSES: Final = (
         "stale-primary-returns",
         Expected(
             ("lost_writes", "split_brain"),
-            "a former primary that is still running acquires the leader key when no node holds it",
+            "a former primary with an outdated view of etcd recreates the leader key without checking its timeline",
         ),
     ),
     Weakness(
