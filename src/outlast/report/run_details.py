@@ -7,6 +7,7 @@ from typing import Final
 from outlast.checkers.base import Verdict
 from outlast.checkers.definition import LimitKind, definition_of
 from outlast.history.wording import plural, rounded_seconds
+from outlast.report._configuration import configuration_folder
 from outlast.report.cluster_logs import log_lines
 from outlast.report.differences import difference_lines
 from outlast.report.findings import CheckResult
@@ -35,6 +36,9 @@ def add_details(out: Lines, run: RunReport) -> None:
             out.heading(heading)
         for line in lines:
             out.line((line.rstrip(), ""))
+    if folder := configuration_folder(run.store):
+        out.heading("Configuration files at the end of the run, without passwords")
+        out.line((f"  {folder}", ""))
 
 
 def fault_line(fault: FaultReport) -> str:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clusters.service_registry import log_files
+from outlast.run._stored_configuration import store_configuration
 from outlast.systems.base import Cluster
 
 FOLDER: Final = "logs"
@@ -18,7 +19,9 @@ def store_logs(cluster: Cluster, folder: Path) -> None:
     """Copy the end of each node's logs to ``logs/<node>-<log>.log`` in a run's folder; what can't be read is left out.
 
     At most LOG_BYTES_MAX of each; a copy that is not the whole log says so in its first line.
+    The configuration that the logs belong to is stored beside them.
     """
+    store_configuration(cluster, folder)
     place = folder / FOLDER
     for member in cluster.spec.members():
         for log, path in log_files(cluster, member.name).items():

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 from skips import require
 
@@ -9,11 +11,29 @@ from outlast.config import ClusterSpec, load_cluster
 from outlast.contract import SystemContract
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.routes.registry import with_route
+from outlast.run.node_logs import store_logs
 from outlast.systems.base import Cluster
 from outlast.systems.programs import missing
 from outlast.systems.registry import system
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(240)]
+
+SERVER = {"pg_hba.conf": "replication", "postgresql.conf": "="}
+CONFIGURATION = {
+    "patroni": {
+        **SERVER,
+        "patroni.yml": "REDACTED",
+        "patroni.dynamic.json": '"ttl": 20',
+        "etcd.command.json": "--name",
+    },
+    "pg_auto_failover": {**SERVER, "pg_autoctl.cfg": "[pg_autoctl]", "monitor.conf": "pgautofailover."},
+    "pgpool": {**SERVER, "pgpool.conf": "backend_hostname0"},
+    "repmgr": {**SERVER, "repmgr.conf": "promote_command"},
+    "streaming": SERVER,
+    "etcd": {"etcd.command.json": "--election-timeout=500"},
+    "raftlog": {"node.toml": "[[peers]]"},
+}
+"""For each system, some files that a run must store, and a text in each."""
 
 
 class OurSystem(SystemContract):
@@ -28,6 +48,20 @@ class OurSystem(SystemContract):
             spec = with_route(spec, "pgbouncer")
         require(system(self.system).unavailable_reason(spec))
         return spec if self.system in ("etcd", "raftlog") else with_monitoring(spec)
+
+    def test_a_run_stores_its_configuration_without_passwords(
+        self, contract_cluster: Cluster, tmp_path: Path
+    ) -> None:
+        store_logs(contract_cluster, tmp_path)
+        stored = {path: path.read_text() for path in tmp_path.rglob("*") if path.is_file()}
+        for name, wanted in CONFIGURATION[self.system].items():
+            assert any(path.name == name and wanted in text for path, text in stored.items()), name
+        secrets = [*contract_cluster.credentials.passwords.values(), "PRIVATE KEY", "SCRAM-SHA-256$"]
+        assert [path for path, text in stored.items() if any(secret in text for secret in secrets)] == []
+
+    def test_it_leaves_nothing_behind(self, contract_cluster: Cluster) -> None:
+        """Defined again so that it still runs last: it removes the lab."""
+        super().test_it_leaves_nothing_behind(contract_cluster)
 
 
 @pytest.mark.xdist_group("contract-of-pg_auto_failover")

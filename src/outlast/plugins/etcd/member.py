@@ -33,6 +33,7 @@ from outlast.plugins.etcd.section import (
     stated_timing_ms,
 )
 from outlast.systems import programs
+from outlast.systems._configuration import spawn_recorded
 from outlast.systems.builds import own_program, version_at
 from outlast.systems.http import Answer, Secured, request
 
@@ -177,7 +178,8 @@ async def start_member(
     scheme = "https" if tls else "http"
     peers = ",".join(f"{member.name}={scheme}://{member.address}:{PEER_PORT}" for member in members)
     data = host.folder / "etcd"
-    await host.spawn(
+    await spawn_recorded(
+        host,
         Program(
             PROCESS,
             [
@@ -195,7 +197,7 @@ async def start_member(
             ],
             LOG,
             env,
-        )
+        ),
     )
 
 

@@ -48,6 +48,13 @@ class Look:
 class PatroniServers(OperableServers):
     """PostgreSQL nodes under Patroni, with the etcd members that hold the leader's key."""
 
+    _config_files = (
+        *OperableServers._config_files,
+        MEMBER_FILE,
+        settings.NODE_CONF,
+        "data/patroni.dynamic.json",
+    )
+
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         super().__init__(lab, spec, credentials)
         self.model: OutageModel = settings.outage_model(spec)

@@ -30,6 +30,8 @@ STOP_TIMEOUT_S: Final = 60.0
 class PgAutoFailoverServers(OperableServers):
     """PostgreSQL nodes, a keeper beside each, and the monitor that decides for them."""
 
+    _config_files = (*OperableServers._config_files, "*.conf", "home/.config/**/pg_autoctl.cfg")
+
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         super().__init__(lab, spec, credentials)
         self.model: OutageModel = settings.outage_model(spec)

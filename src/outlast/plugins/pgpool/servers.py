@@ -40,6 +40,14 @@ BALANCER_AGENT: Final = "outlast.plugins.pgpool.balancer_agent"
 class BalancedServers(ReplicationCluster):
     """Servers behind Pgpool-II, which decides who leads; each balancer's host has a copy of the record."""
 
+    _config_files = (
+        *ReplicationCluster._config_files,
+        settings.CONF,
+        settings.HBA,
+        settings.COMMAND,
+        "pgpool_node_id",
+    )
+
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         self.balancers = Balancers(lab, spec)
         super().__init__(lab, spec, credentials, *(host.folder for host in self.balancers.hosts))

@@ -12,6 +12,7 @@ from outlast.history.history import NodeContent
 from outlast.hosts.base import Lab, Program
 from outlast.plugins.raftlog import settings
 from outlast.systems import http
+from outlast.systems._configuration import spawn_recorded
 from outlast.systems.base import RouteView
 from outlast.systems.consensus import ConsensusCluster
 from outlast.systems.credentials import Credentials
@@ -29,6 +30,7 @@ def _total(status: Mapping[str, Any], index: str) -> int:
 class RaftlogCluster(ConsensusCluster):
     """Members that serve the Kafka protocol. Leader and term are shard 0's; a position is the sum over all shards."""
 
+    _config_files = (settings.CONFIG,)
     process: ClassVar[str] = settings.PROCESS
     port: ClassVar[int] = settings.KAFKA_PORT
 
@@ -70,8 +72,9 @@ class RaftlogCluster(ConsensusCluster):
         if not self.spec.fsync:
             environment[settings.NO_FSYNC] = "1"
         argv = [ENTRY, "serve", "--config", settings.CONFIG]
-        await self.lab.hosts[node.name].spawn(
-            Program(settings.PROCESS, argv, settings.LOG, env=environment, module=True)
+        await spawn_recorded(
+            self.lab.hosts[node.name],
+            Program(settings.PROCESS, argv, settings.LOG, env=environment, module=True),
         )
 
     async def transfer(self, leader: NodeSpec, target: NodeSpec) -> None:

@@ -56,6 +56,8 @@ class RepmgrStatus:
 class RepmgrCluster(OperableServers):
     """Servers under repmgr, with or without a witness."""
 
+    _config_files = (*OperableServers._config_files, "*.conf")
+
     @property
     def model(self) -> OutageModel:
         """What repmgrd's settings promise."""

@@ -25,6 +25,7 @@ from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
 from outlast.history.wording import joined, percent_beside, plural, seconds_beside
+from outlast.report._configuration import configuration_folder
 from outlast.report.findings import CheckResult
 from outlast.report.html.axes import bytes_words
 from outlast.report.html.chart import Chart, part_chart, run_chart
@@ -128,6 +129,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         "report.html.j2",
         run=run,
         document=document,
+        configuration=configuration_folder(run.store),
         summary=summarize(run),
         excerpts=_excerpts(history),
         figures=figures(run),

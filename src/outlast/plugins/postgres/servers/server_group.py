@@ -38,6 +38,8 @@ Look = tuple[views.ServerView | None, tuple[views.StandbyView, ...]]
 class ServerGroup(ProbedServers):
     """The nodes of a lab that run PostgreSQL, reached through their published ports."""
 
+    _config_files: tuple[str, ...] = ("data/*.conf", "data/postmaster.opts")
+
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         self.lab = lab
         self.spec = spec
