@@ -6,6 +6,7 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from tests.unit.config.importers.test_importers import Machine
 
 from outlast.moved import successors
 from outlast.pace import scaled
@@ -85,7 +86,7 @@ def test_the_released_compose_helpers_still_work(tmp_path):
     assert [Path(source.file).name for source, _ in files] == ["compose.yml", "db.yml"]
 
     at = At("compose.yml", 1, "")
-    draft, node = Draft(), DraftNode("db", at)
+    draft, node = Draft(Machine()), DraftNode("db", at)
     variables = {"ETCD_HOSTS": "a,b:1", "REPMGR_PRIMARY_HOST": "db", "SCOPE": "shop", "PGUSER": "shop"}
     for assignment in (variables | {"PGVERSION": "17", "POSTGRESQL_MAX_CONNECTIONS": "50"}).items():
         assert take_node_variable(draft, node, {"db"}, at, assignment)

@@ -42,7 +42,8 @@ def test_every_row_of_a_listing_has_a_description(kind: str, field: str) -> None
     rows = outlast("ls", kind, "--json").json[kind]
     text = outlast("ls", kind).out
     assert rows and "description" in text.splitlines()[0]
-    assert [row["name"] for row in rows if len(row[field]) < 20 or row[field][:20] not in text] == []
+    unwrapped = " ".join(text.split())
+    assert [row["name"] for row in rows if len(row[field]) < 20 or row[field][:20] not in unwrapped] == []
 
 
 @pytest.mark.parametrize("kind", SHOWABLE)
