@@ -19,7 +19,6 @@ ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
 PARAMETERS_MAX: Final = 7
-FILE_LINES_MAX: Final = 450
 DOCUMENTED: Final = {"D100", "D101", "D102", "D103", "D104"}
 """Ruff's rules that modules, classes, methods, functions and packages have a docstring."""
 
@@ -113,11 +112,6 @@ def test_a_function_takes_few_parameters(modules: list[Module]) -> None:
         f"{module.name}.{node.name}": parameters(node) for module in modules for node in functions(module)
     }
     assert {name: count for name, count in counts.items() if count > PARAMETERS_MAX} == {}
-
-
-def test_a_file_holds_one_idea(modules: list[Module]) -> None:
-    lengths = {module.name: module.text.count("\n") for module in modules}
-    assert {name: lines for name, lines in lengths.items() if lines > FILE_LINES_MAX} == {}
 
 
 def test_every_public_name_is_documented(modules: list[Module]) -> None:

@@ -6,7 +6,7 @@ import os
 import secrets
 import shlex
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., object])
 
 FAST_FORWARD_ON: Final = "fast_forward=on"
+_ACCEPT_ON: Final = "accept_differences=on"
+_FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", _ACCEPT_ON: "--accept-differences"}
 
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
@@ -89,11 +91,13 @@ class RunOptions:
     junit_file: str | None = None
     as_json: bool = False
     fast_forward: bool = False
+    accept_differences: bool = field(default=False, kw_only=True)
 
     def lab_words(self) -> list[str]:
         """Return the options that name the same running cluster again; none for a fresh lab."""
         own = given(*(("--dsn", dsn) for dsn in self.dsn), *(("--allow", what) for what in self.allow))
-        return own or given(("--lab", self.lab))
+        accepted = [_FLAGS[_ACCEPT_ON]] if self.accept_differences else []
+        return [*(own or given(("--lab", self.lab))), *accepted]
 
     def overrides(self, **more: str | None) -> tuple[str, ...]:
         """Return --set with the options that are settings, too. more: further ones, by key, where they were given."""
@@ -121,6 +125,7 @@ class RunOptions:
             overrides=tuple(overrides),
             keep=self.keep,
             say=say,
+            accept_differences=self.accept_differences,
         )
 
 
@@ -172,6 +177,9 @@ def collect(into: type, *options: Decorator) -> Decorator:
         def call(**values: Any) -> object:
             if builds := values.pop("builds", ()):  # --bin is short for --set
                 values["sets"] += builds
+            is_new_lab = "sets" in values and not (values.get("lab") or values.get("dsn"))
+            if is_new_lab and values.pop("accept_differences", False):
+                values["sets"] += (_ACCEPT_ON,)
             names = [field.name for field in fields(into) if field.name in values]
             return command(options=into(**{name: values.pop(name) for name in names}), **values)
 
@@ -297,8 +305,4 @@ def given(*pairs: tuple[str, str | None]) -> list[str]:
 
 def set_words(overrides: Sequence[str]) -> list[str]:
     """Return overrides as the words that give them again."""
-    return [
-        word
-        for text in overrides
-        for word in (["--fast-forward"] if text == FAST_FORWARD_ON else ["--set", text])
-    ]
+    return [word for text in overrides for word in ([_FLAGS[text]] if text in _FLAGS else ["--set", text])]

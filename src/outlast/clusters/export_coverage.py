@@ -14,6 +14,7 @@ PRIORITIES: Final = "nodes.priority"
 TAGS: Final = "nodes.tags"
 
 _ALWAYS_HELD: Final = ("name", "system", "nodes", "dcs", "services", "subnet", "ports_if_free")
+_OF_AN_IMPORT: Final = ("differences", "accept_differences", "client_route", "production_manager")
 _NO_PLACE: Final = "the exported files have no equivalent setting"
 _REASONS: Final = {
     **dict.fromkeys(("dataset", "dataset_rows", "sample_rows"), "no data is exported"),
@@ -42,7 +43,7 @@ class Coverage:
 
 def not_exported(spec: ClusterSpec, coverage: Coverage) -> dict[str, str]:
     """Return the reason, by key, for each setting that differs from its default and that the files do not hold."""
-    held = {*_ALWAYS_HELD, *coverage.held}
+    held = {*_ALWAYS_HELD, *_OF_AN_IMPORT, *coverage.held}
     missing = {key: _REASONS.get(key, _NO_PLACE) for key in _stated_keys(spec) if key not in held}
     return missing | dict(coverage.gaps)
 

@@ -21,7 +21,7 @@ from outlast.config.addressing import (
     spare_addresses,
 )
 from outlast.config.builds import Buildable, BuildPath, ImageName
-from outlast.config.choices import Runtime, System, is_adopted
+from outlast.config.choices import RouteName, Runtime, System, is_adopted
 from outlast.config.choices import ServiceKind as ServiceKind
 from outlast.config.document import kind_of
 from outlast.config.fields import (
@@ -47,6 +47,7 @@ from outlast.config.sections import SECTIONS
 from outlast.config.traits import SystemTraits, systems_with, traits_of
 from outlast.config.zones import LinkSpec, check_zones, link_ends
 from outlast.errors import PluginError
+from outlast.history._lab_differences import LabDifference
 from outlast.moved import moved_names
 from outlast.registry import default_system
 from outlast.units import as_number
@@ -296,6 +297,24 @@ class ClusterSpec(Sectioned):
         default=None,
         description='PostgreSQL version that you run in production, such as "17.4"; the report warns if the lab used a '
         "different one",
+    )
+    production_manager: Line | None = Field(
+        default=None,
+        description="cluster manager that you run in production, if no lab can run it; drills are then refused",
+    )
+    client_route: RouteName | None = Field(
+        default=None,
+        description="route that clients take unless a drill or --route sets another; 'outlast import' sets it to your "
+        "proxy",
+    )
+    accept_differences: Switch = Field(
+        default=False,
+        description="let a run pass although the lab differs decisively from the imported files",
+    )
+    differences: tuple[LabDifference, ...] = Field(
+        default=(),
+        repr=False,
+        description="how the lab differs from the imported files, as a list of {file, line, yours, lab, decisive}",
     )
 
     def __post_init__(self) -> None:

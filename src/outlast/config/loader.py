@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from pydantic import JsonValue
 
+from outlast.config._imported import with_replacements
 from outlast.config._preset_members import fitted
 from outlast.config.choices import OFFLINE
 from outlast.config.cluster import ClusterSpec
@@ -93,9 +94,12 @@ def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[Clu
 
 def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds | None) -> ClusterSpec:
     written = document
-    if needs is not None:
+    if needs is not None and needs.settings:
+        imported = _cluster(document, overrides, None) if document.data.get("differences") else None
         for key, value in needs.settings.items():
             document = document.with_value((key,), value, Place(NEEDS_PLACE))
+        if imported is not None:
+            return with_replacements(imported, _cluster(document, overrides, None), "the drill")
     document = apply_overrides(document, overrides, has_setting=ClusterSpec.has_setting, what="cluster")
     if written.place(()).file.startswith(_PRESET):
         document = fitted(written, document)

@@ -17,6 +17,7 @@ from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues, set
 from outlast.config.validate import validate
 from outlast.config.zones import LinkSpec
 from outlast.errors import PluginError
+from outlast.history._lab_differences import differences_in
 from outlast.registry import Registry
 
 T = TypeVar("T")
@@ -72,6 +73,7 @@ def _as_written(document: dict[str, Any]) -> ClusterSpec:
             "zones": {zone: tuple(names) for zone, names in document["zones"].items()},
             "links": {name: LinkSpec(**link) for name, link in document["links"].items()},
             "ports_if_free": tuple(document["ports_if_free"]),
+            "differences": differences_in(document),
         },
     )
 

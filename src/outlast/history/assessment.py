@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Literal
 
+from outlast.history._lab_differences import LabDifference
+
 
 class FindingKind(StrEnum):
     """What went wrong, the most severe first."""
@@ -163,7 +165,9 @@ class Assessment:
         store: The directory with the drill files, the runs and this result.
         replay: The command that repeats the assessment.
         ended: Why it ended.
-        warnings: Ways in which the lab or the simulation differs from the user's cluster.
+        warnings: What was assumed, and remarks on the configuration or the simulation.
+        differences: How the labs differed from the user's files. Unless ``differences_accepted``, a decisive one rules
+            out a pass.
         recommendation: The verified remedies together, as one change to the user's files.
     """
 
@@ -182,3 +186,5 @@ class Assessment:
     ended: Literal["complete", "budget", "interrupted"] = "complete"
     started: str = ""
     duration_s: float = 0.0
+    differences: tuple[LabDifference, ...] = ()
+    differences_accepted: bool = False

@@ -13,6 +13,7 @@ from xml.etree import ElementTree as xml
 
 from outlast.checkers.base import Verdict
 from outlast.former_name import program_name
+from outlast.report._lab_differences import junit_properties
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Number, RunReport
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
@@ -64,6 +65,7 @@ def _suite(run: RunReport | CodeCheckReport) -> xml.Element:
     told = f"{run.title or run.drill}\nrepeat: {run.replay}\nstore: {document['store']}"
     cases.append(case_element(run.drill, "verdict", run.duration_s, run.verdict, [run.verdict.value, told]))
     figures = {key: document.get(key) for key in _PROPERTIES}
+    figures |= junit_properties(run.lab_differences)
     if isinstance(run, RunReport) and run.fast_forward:
         figures["fast_forward"] = run.fast_forward_note
     for check in run.checks:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.checkers.definition import LimitKind, definition_of
 from outlast.history.wording import plural, rounded_seconds
@@ -27,7 +28,7 @@ def add_details(out: Lines, run: RunReport) -> None:
     if run.checks:
         out.heading("Checks")
     for check in run.checks:
-        add_check(out, check)
+        add_check(out, check, evidence=check.name != DIFFERENCES_CHECK)
     _workload(out, run)
     _cluster(out, run)
     logs = [*log_lines(run.logs), *(f"  {note}" for note in (run.logs.notes if run.logs else ()))]

@@ -17,6 +17,7 @@ from outlast.checkers.fast_forward import flattered_limit
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.config.traits import traits_of
+from outlast.history._lab_differences import LabDifference, differences_in
 from outlast.history.access import writes
 from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
@@ -27,6 +28,7 @@ from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.history.wording import rounded_seconds
 from outlast.report._connections import ConnectionCounts
+from outlast.report._lab_differences import run_entries
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
 from outlast.report.load_end import LoadEnd
@@ -182,6 +184,8 @@ class RunReport:
     """Whether the detection of a powered-off node was skipped, so that outage and availability are too good."""
     load_end: LoadEnd | None = None
     logs: ClusterLogs | None = None
+    lab_differences: tuple[LabDifference, ...] = ()
+    """How the lab differed from the files that it was imported from."""
     connect_outage_s: float | None = None
     """The longest time in which a new connection through the route could not commit."""
     connections: ConnectionCounts | None = None
@@ -224,6 +228,7 @@ class RunReport:
             "connections outage model availability "
             "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
             "transitions differences logs refused lateness checks",
+            differences=run_entries(self.lab_differences, self.differences),
         )
         return document | document_of(self, "*expectation" if self.soak is None else "soak *expectation")
 
@@ -280,6 +285,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         else lateness_figures(history.lateness, history.faults, unsent_share(history)),
         transitions=transitions(history),
         differences=stored_differences(notes),
+        lab_differences=differences_in(document.cluster),
         logs=stored_logs(notes),
         picture=picture(history, has_leader=_has_leader(document)),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from outlast.checkers.base import Verdict
+from outlast.history._lab_differences import LabDifference
 from outlast.history.documents import document_of
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
@@ -37,13 +38,15 @@ class CodeCheckReport:
     expectation: Expectation | None = None
     lateness: Mapping[str, JSON] | None = None
     postgresql: PostgresqlVersion = field(default_factory=PostgresqlVersion)
+    lab_differences: tuple[LabDifference, ...] = ()
 
     def to_document(self) -> dict[str, JSON]:
         """Return it in the shape of a run's document, as far as that goes."""
         return document_of(
             self,
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "
-            "acked acked_lost outage_s connect_outage_s two_writers_s lateness checks *expectation",
+            "acked acked_lost outage_s connect_outage_s two_writers_s differences lateness checks *expectation",
+            differences=self.lab_differences,
             store=self.store or None,
             **dict.fromkeys(("acked", "acked_lost", "outage_s", "connect_outage_s", "two_writers_s")),
         )
@@ -96,6 +99,12 @@ class SuiteReport:
         """Which PostgreSQL versions ran, after a warning for each that was not the wanted one."""
         ran = [member.postgresql for member in self.members if not isinstance(member, SkippedReport)]
         return version_lines((version.ran, version.warning) for version in ran)
+
+    @property
+    def lab_differences(self) -> tuple[LabDifference, ...]:
+        """How the labs of its tests differed from the imported files."""
+        ran = (member for member in self.members if not isinstance(member, SkippedReport))
+        return tuple(dict.fromkeys(one for member in ran for one in member.lab_differences))
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast suite --json`` prints it."""

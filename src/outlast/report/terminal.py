@@ -12,8 +12,10 @@ from typing import Final
 
 from rich.console import Console
 
+from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.history.wording import plural
+from outlast.report._lab_differences import add_differences
 from outlast.report.lines import VERDICT_STYLES, Lines, Span
 from outlast.report.run_details import add_check, add_details, fault_line, limit_text, operator_lines
 from outlast.report.run_report import RunReport
@@ -53,6 +55,7 @@ def print_verdict(console: Console, run: RunReport, reference: str = "") -> None
     if summary.split_brain.verdict is not Verdict.FAIL:
         _fields(out, "Two primaries", [period.summary for period in run.two_primaries[:1]])
     _explanations(out, summary)
+    add_differences(out, run.lab_differences, brief=True)
     out.line()
     if run.verdict is not Verdict.PASS:
         out.command("Repeat", run.replay)
@@ -66,6 +69,7 @@ def print_run(console: Console, run: RunReport) -> None:
     _overview(out, run, summary, (run.title or "", "dim"))
     _results(out, run, summary)
     _explanations(out, summary)
+    add_differences(out, run.lab_differences)
     add_details(out, run)
     out.line()
     out.command("Stored in", run.store)
@@ -95,7 +99,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
         for check in member.checks:
             if check.verdict is not Verdict.PASS:
                 # Only a run has a full report that the evidence can be left to.
-                add_check(out, check, indent=6, evidence=run is None)
+                add_check(out, check, indent=6, evidence=run is None and check.name != DIFFERENCES_CHECK)
         if run is None:
             out.command("Stored in", member.store)
         else:
@@ -111,6 +115,7 @@ def print_suite_verdict(console: Console, suite: SuiteReport) -> None:
     parts = [f"{counts[Verdict.PASS]:,} of {plural(suite.ran, 'test')} passed"]
     parts += [f"{counts[verdict]:,} {word}" for verdict, word in _COUNTED.items() if counts[verdict]]
     out = Lines(console, indent=0, label_width=8)
+    add_differences(out, suite.lab_differences)
     out.line()
     out.verdict(
         suite.verdict,
@@ -154,6 +159,8 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
         else:
             out.field(statement.label, f"{statement.text} [{verdict.upper()}]", VERDICT_STYLES[verdict])
     for check in summary.other_problems:
+        if check.name == DIFFERENCES_CHECK:  # they have their own section
+            continue
         text = f"{check.name}: {check.summary}{limit_text(check)}"
         out.field(_PROBLEM_LABELS[check.verdict], text, VERDICT_STYLES[check.verdict])
     for check in run.checks:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final
 
+from outlast.config._imported import with_replacements
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.config.traits import TRAITS
 from outlast.errors import UnavailableError
@@ -35,6 +36,8 @@ DEFAULT_ROUTE: Final = "libpq"
 
 def refused(spec: ClusterSpec) -> str | None:
     """Return which setting a service refuses, or None. A route's services are asked too: a drill may add them."""
+    if (own := spec.client_route) and own not in spec.traits.routes and not _has_services(spec, own):
+        return f"client_route: the cluster lacks the services for the route {own}; add them, or set client_route=null"
     kinds = [kind for route in ROUTES.values() for kind in route.services]
     kinds += [service.kind for service in spec.services]
     return next(
@@ -43,9 +46,14 @@ def refused(spec: ClusterSpec) -> str | None:
     )
 
 
+def _has_services(spec: ClusterSpec, kind: str) -> bool:
+    return kind in ROUTES and all(services_of(spec, service) for service in ROUTES[kind].services)
+
+
 def own_route(cluster: Cluster) -> str:
-    """Return the route that clients take unless they are told: through a balancer that belongs to the system,
-    else libpq."""
+    """Return the clients' default route: the cluster's ``client_route``, the system's own balancer, or libpq."""
+    if cluster.spec.client_route:
+        return cluster.spec.client_route
     if isinstance(cluster, HasServers) and isinstance(cluster, HasRoutes):
         return next((route.kind for route in cluster.routes()), DEFAULT_ROUTE)
     return DEFAULT_ROUTE
@@ -64,7 +72,8 @@ def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
         for service in ROUTES[kind].services
         if not services_of(spec, service)
     )
-    spec = replace(spec, services=(*spec.services, *added)) if added else spec
+    if added:
+        spec = with_replacements(spec, replace(spec, services=(*spec.services, *added)), f"the route {kind}")
     for service in ROUTES[kind].services:
         if reason := SERVICES[service].unavailable_reason(spec):
             raise UnavailableError(f"the route {kind} is not available: {reason}")

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from outlast.checkers._lab_differences import difference_findings
 from outlast.checkers.availability.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast.checkers.definition import LIMITS, definition_of
@@ -167,7 +168,8 @@ async def conclude(
         seed=request.seed,
         replay=request.replay,
         started=start.started,
-        cluster=to_document(cluster.spec),
+        cluster=to_document(cluster.spec)
+        | ({"accept_differences": True} if request.accept_differences else {}),
         drill=to_document(drill),
         versions=await versions(cluster) | _upgraded_from(prepared, cluster),
         plan=tuple(step.to_document() for step in prepared.plan),
@@ -214,7 +216,7 @@ async def judge_and_store(
         notes |= noted
     stated = document.drill.get("checks")
     findings += unjudged_limits(stated if isinstance(stated, dict) else {}, [each.name for each in findings])
-    findings = _in_context(findings, history, document)
+    findings = _in_context(findings, history, document) + difference_findings(document.cluster)
     document = replace(
         document,
         verdict=worst(finding.verdict for finding in findings),

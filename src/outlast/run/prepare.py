@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 
 from outlast.checkers.base import Checker
 from outlast.config import ClusterSpec, DrillSpec, NodeSpec
+from outlast.config._imported import require_own_manager
 from outlast.config.document import did_you_mean, dotted
 from outlast.config.drill import check_targets
 from outlast.config.until import until_conflict
@@ -123,6 +124,7 @@ def prepare_drill(
     Raises UnavailableError for a fault, capability or route that this cluster lacks, ConfigError for a restore that
     would prove nothing. first_primary: the node that is the primary when the load starts, if that is known.
     """
+    require_own_manager(cluster.spec)
     drill = cluster.restrict(planned.drill) if isinstance(cluster, HasSafetyLimits) else planned.drill
     check_workloads(drill, cluster.spec)
     route = drill.route or own_route(cluster)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, split_overrides
+from outlast.config._imported import require_own_manager
 from outlast.hosts.state import new_run_folder
 from outlast.systems.base import Cluster
 from outlast.systems.safety import in_use
@@ -26,6 +27,7 @@ class RunRequest:
     file, None for whatever the drill or suite wants. lab: the name of a lab that is up and is to be used as it is,
     None for a fresh one. overrides: ``key=value`` texts, of cluster and drill. keep: leave a fresh lab up afterwards.
     say: is told of progress. new_folder: makes a run's folder from a name.
+    accept_differences: the cluster setting of that name, for a lab that is already running.
     """
 
     seed: int
@@ -36,6 +38,7 @@ class RunRequest:
     keep: bool = False
     say: Callable[[str], None] = _ignore
     new_folder: Callable[[str], Path] = new_run_folder
+    accept_differences: bool = False
 
     @property
     def cluster_overrides(self) -> tuple[str, ...]:
@@ -53,6 +56,7 @@ class RunRequest:
 
         name: wanted for a fresh lab. Raises UnavailableError, ClusterError, HostError when it does not come up.
         """
+        require_own_manager(spec)
         if self.lab is not None:
             async with in_use(lookup.attach(self.lab, "load")) as cluster:
                 yield cluster

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from outlast.checkers._lab_differences import difference_findings
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters.versions import postgres_version
@@ -84,6 +85,9 @@ def error_finding(error: Exception) -> Finding:
 
 async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunRequest) -> CodeCheckReport:
     """Return the report of what no recorded load stands behind, stored unless it passed."""
+    if request.accept_differences:
+        what = replace(what, spec=replace(what.spec, accept_differences=True))
+    findings = [*findings, *difference_findings(to_document(what.spec))]
     report = CodeCheckReport(
         drill=what.name,
         title=what.title,
@@ -97,6 +101,7 @@ async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunR
         duration_s=round(seconds_between(what.began_ns, now_ns()), 3),
         checks=tuple(CheckResult.of(finding) for finding in findings),
         postgresql=PostgresqlVersion.of(what.versions, to_document(what.spec)),
+        lab_differences=what.spec.differences,
     )
     if report.verdict is Verdict.PASS:
         return report

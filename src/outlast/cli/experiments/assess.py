@@ -9,6 +9,7 @@ from typing import Final
 
 import click
 
+from outlast.cli._differences import accept_option, warn_of_differences
 from outlast.cli.console import ERR
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.failure import INTERRUPTED
@@ -101,6 +102,7 @@ class AssessOptions(RunOptions):
     profile_option,
     click.option("sets", "--set", multiple=True, metavar="KEY=VALUE", help="Override a cluster setting."),
     bin_option,
+    accept_option,
     executor_option,
     jobs_option,
     seed_option(top=2**62),
@@ -147,6 +149,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     assessor = Assessor(request, _progress)
     for warning in subject.warnings:
         warn(warning)  # now, while stopping to correct the input still saves ten minutes
+    warn_of_differences([subject.spec])
     async with executors(options.executor, options.jobs) as executor_for:
         store = new_run_folder("assess")
         labs = executor_for(store / "runs")

@@ -15,6 +15,7 @@ from typing import Final
 import click
 
 import outlast
+from outlast.cli._differences import accept_option, require_acceptance
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.experiments import chaos, drills
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
@@ -154,6 +155,7 @@ class CampaignOptions(RunOptions):
     ),
     fast_forward_option,
     set_option,
+    accept_option,
     click.option(
         "--draw",
         type=click.IntRange(1, CELLS_MAX),
@@ -252,6 +254,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
 
     refused: list[Sequence[str]] = []
     found: list[tuple[DrillSpec, ClusterSpec]] = []
+    chaos_specs: list[ClusterSpec] = []
 
     def resolve(cell: Sequence[str]) -> object:
         own = dict(text.split("=", 1) for text in cell)
@@ -259,7 +262,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
         overrides = [*fixed, *(f"{key}={value}" for key, value in own.items())]
         try:
             if is_chaos:  # what is drawn differs from run to run
-                return to_document(chaos.plan(name, duration_s, where, overrides)[1])
+                chaos_specs.append(chaos.plan(name, duration_s, where, overrides)[1])
+                return to_document(chaos_specs[-1])
             planned, spec = drills.plan(name, where, overrides)
         except UnavailableError:
             refused.append(cell)
@@ -270,6 +274,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
         return to_document(planned.drill), to_document(spec)
 
     resolved = [outlast.__version__, command, cells, *map(resolve, cells)]
+    require_acceptance(*chaos_specs, *(spec for _, spec in found))
     if options.reuse_labs:
         _check_reuse(found, options)
         resolved.append("reuse")

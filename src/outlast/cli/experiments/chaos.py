@@ -9,6 +9,7 @@ from typing import Final, TextIO
 
 import click
 
+from outlast.cli._differences import accept_option
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.options import (
@@ -98,6 +99,7 @@ class ChaosOptions(RunOptions):
     lab_option,
     webhook_option,
     set_option,
+    accept_option,
     json_option,
 )
 @asynchronous

@@ -10,6 +10,7 @@ from typing import Final
 import click
 
 from outlast.checkers.base import worst
+from outlast.cli._differences import accept_option
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
@@ -109,6 +110,7 @@ class DrillOptions(RunOptions):
     ),
     webhook_option,
     set_option,
+    accept_option,
     click.option("--tap", is_flag=True, help="Print the checks in Test Anything Protocol (TAP) format."),
     json_option,
 )

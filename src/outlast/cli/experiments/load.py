@@ -9,6 +9,7 @@ from typing import Final
 
 import click
 
+from outlast.cli._differences import accept_option
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.by_dsn import attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
@@ -94,6 +95,7 @@ class LoadOptions(RunOptions):
         help="Number of concurrent clients.",
     ),
     route_option,
+    accept_option,
     click.option("--rate", metavar="R", help="Operations per second, such as 500/s. Default: unlimited."),
     seed_option(),
     click.option(

@@ -8,6 +8,7 @@ from typing import Final
 
 import click
 
+from outlast.cli._differences import accept_option
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.options import (
     RunOptions,
@@ -85,6 +86,7 @@ class MatrixOptions(RunOptions):
     ),
     fast_forward_option,
     set_option,
+    accept_option,
     json_option,
 )
 @asynchronous
@@ -113,6 +115,7 @@ async def matrix(options: MatrixOptions) -> int:
     replay = [
         *("outlast", "matrix", "--systems", ",".join(systems), "--drills", options.drills),
         *("--profiles", options.profiles, "--runs", str(options.runs)),
+        *(["--accept-differences"] if options.accept_differences else []),
         *(*set_words(options.overrides()), "--seed", str(options.seed)),
     ]
     with Reporter("matrix") as progress:

@@ -13,6 +13,7 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
+from outlast.cli._differences import accept_option, require_acceptance
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.experiments.executors import executor_option, executors, jobs_option
 from outlast.cli.experiments.search_options import SearchOptions
@@ -59,6 +60,7 @@ class OutputDirectory(OutputFile):
     profile_option,
     bin_option,
     set_option,
+    accept_option,
     click.option(
         "--simulate",
         is_flag=True,
@@ -147,9 +149,9 @@ def _refuse(reason: str, *names: str) -> None:
 
 
 async def _search_labs(options: SearchOptions) -> int:
-    async with dry_lab(
-        load_cluster(options.system or default_system(), ["ports={}", *options.overrides()])
-    ) as cluster:
+    spec = load_cluster(options.system or default_system(), ["ports={}", *options.overrides()])
+    require_acceptance(spec)
+    async with dry_lab(spec) as cluster:
         space = FaultSpace.of(cluster)
     explorer = Explorer(space, random.Random(options.seed), guided=options.strategy == "guided")
     code = None

@@ -11,6 +11,7 @@ from typing import Final
 import click
 
 from outlast.checkers.base import Verdict
+from outlast.cli._differences import accept_option
 from outlast.cli.console import ERR
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
@@ -118,6 +119,7 @@ class SoakOptions(RunOptions):
     dsn_option,
     allow_option,
     set_option,
+    accept_option,
     json_option,
 )
 @asynchronous

@@ -8,6 +8,7 @@ from typing import Final
 
 import click
 
+from outlast.cli._differences import accept_option
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.options import (
     RunOptions,
@@ -78,6 +79,7 @@ class SuiteOptions(RunOptions):
     keep_option,
     lab_option,
     set_option,
+    accept_option,
     json_option,
 )
 @asynchronous

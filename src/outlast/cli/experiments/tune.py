@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import click
 
+from outlast.cli._differences import accept_option, require_acceptance
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option, set_option
@@ -64,6 +65,7 @@ class TuneOptions:
         "latency=200ms.",
     ),
     set_option,
+    accept_option,
     click.option(
         "--within",
         type=Duration(),
@@ -88,6 +90,7 @@ async def tune(system: str, options: TuneOptions) -> int:
     """
     wanted = objectives(options.tolerate)
     clusters = _clusters(system, options)
+    require_acceptance(*clusters.values())
     for spec in clusters.values():
         for name, amount in wanted.items():
             disturbed(name, amount, spec)  # refused before anything runs

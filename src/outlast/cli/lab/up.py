@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from outlast.cli._differences import accept_option
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.lab import live_view
 from outlast.cli.lab.connection_line import connection_lines
@@ -82,6 +83,7 @@ class UpOptions:
     ),
     click.option("-i", "interactive", is_flag=True, help="Choose the settings interactively."),
     set_option,
+    accept_option,
     json_option,
 )
 def up(what: str, options: UpOptions) -> None:

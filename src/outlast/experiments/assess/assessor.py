@@ -289,8 +289,11 @@ class Assessor:
 
     def _assessment(self, ended: result.Ended) -> Assessment:
         request, cases, spec = self._request, self._cases, self._spec
+        differs = any(one.decisive for one in spec.differences) and not spec.accept_differences
         return Assessment(
-            verdict=result.verdict_of(cases, is_partial=ended == "interrupted" or self._lacks_essential),
+            verdict=result.verdict_of(
+                cases, is_partial=ended == "interrupted" or self._lacks_essential or differs
+            ),
             cluster=_described(spec),
             store=str(self._store),
             replay=request.replay,
@@ -310,6 +313,8 @@ class Assessor:
             ended=ended,
             started=self._started,
             duration_s=round(self._elapsed_s, 1),
+            differences=spec.differences,
+            differences_accepted=spec.accept_differences,
         )
 
     def _with_changes(self, assessment: Assessment) -> Assessment:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.definition import definition_of
 from outlast.checkers.durability._split_wording import split_brain_clause
 from outlast.checkers.durability.lost_cause import CAUSES
@@ -84,10 +85,14 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     if "error" in report:
         reason = report["error"]["message"].partition("\n")[0]
         return RunOutcome(seed=seed, gap=reason, is_refused=end.code == REFUSED)
-    checks = report["checks"]
+    # The assessment weighs the lab's differences once, in its own verdict.
+    checks = [check for check in report["checks"] if check["name"] != DIFFERENCES_CHECK]
     undecided = [check for check in checks if check["verdict"] in ("invalid", "unknown")]
     spoiled = [check for check in undecided if check["name"] in _OF_THE_EXPERIMENT]
-    is_valid = report["verdict"] in ("pass", "fail") and not spoiled and report["acked_writes"] > 0
+    only_differs = len(checks) < len(report["checks"]) and not undecided
+    is_valid = (
+        (report["verdict"] in ("pass", "fail") or only_differs) and not spoiled and report["acked_writes"] > 0
+    )
     failed = [
         (_kind(check, report, experiment, suspected), check) for check in checks if check["verdict"] == "fail"
     ]

@@ -34,7 +34,7 @@ _SUSPECTED: Final = {
 
 
 def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pass", "fail", "unknown"]:
-    """Return the verdict. is_partial: the assessment was interrupted, or an essential failure cannot be run here."""
+    """Return the verdict. is_partial: an essential failure, or a decisive part of the user's files, was not tested."""
     if any(not finding.is_accepted for case in cases for finding in case.findings()):
         return "fail"
     essential = [case.first for case in cases if case.is_essential]

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import TOO_BUSY
 from outlast.config import ClusterSpec
@@ -44,15 +45,16 @@ def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
     return [
         check.name
         for check in failed
+        if check.name != DIFFERENCES_CHECK
         if check.name not in expected.checks
         or (expected.anomalies and not set(check.anomalies) <= set(expected.anomalies))
     ]
 
 
 def _spoils_experiment(check: CheckResult) -> bool:
-    """Whether a check says that the faults were not as planned, or that the tool or its lab failed."""
+    """Whether a check says that the faults were not as planned, that Outlast failed, or that the lab differs."""
     return (
-        check.name in ("fault_effects", "experiment")
+        check.name in ("fault_effects", "experiment", DIFFERENCES_CHECK)
         and check.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
         and not check.summary.startswith(TOO_BUSY)
     )

@@ -28,6 +28,7 @@ from outlast.config import (
     load_cluster,
     split_overrides,
 )
+from outlast.config._imported import with_replacements
 from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.suites.definition import Stage, Suite, SuiteCheck, expect, load_suite, suite_names
@@ -253,6 +254,10 @@ def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> Clus
     needs = drill.cluster if drill is not None else None
     source = request.system or suite.system or (needs.preset if needs else None) or default_system()
     spec = load_cluster(source, [*suite.settings, *request.cluster_overrides], needs=needs)
+    if spec.differences and suite.settings:
+        spec = with_replacements(
+            load_cluster(source, request.cluster_overrides, needs=needs), spec, "the suite"
+        )
     return _monitored(spec, suite)
 
 

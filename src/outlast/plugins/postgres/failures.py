@@ -79,7 +79,7 @@ class FailureCatalog:
         self.spec = spec
         self.mode = mode
         self.standbys: tuple[NodeSpec, ...] = tuple(node for node in spec.nodes if node.role != "primary")
-        self.route = self.own_route or next(filter(self._has_route, PROXIES), None)
+        self.route = self.spec.client_route or self.own_route or next(filter(self._has_route, PROXIES), None)
         route: object = ROUTES.get(self.route) if self.route else None
         delay = route.delay(spec) if isinstance(route, DelaysClients) else None
         self.failover_s = math.ceil(self.outage_s() + (delay.outage_s if delay else 0))

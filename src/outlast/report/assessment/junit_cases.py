@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from xml.etree.ElementTree import Element
 
 from outlast.checkers.base import Verdict
+from outlast.history._lab_differences import described
 from outlast.history.assessment import Assessment
+from outlast.report._lab_differences import junit_properties
 from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
 from outlast.report.assessment.recovery import recovery_rows
 from outlast.report.assessment.summary import answer, early_end, started_at
@@ -32,6 +34,7 @@ def junit(assessment: Assessment) -> str:
         "rpo_s": objectives.rpo_s,
         "simulated_scenarios": assessment.simulated.scenarios if assessment.simulated else None,
         **{f"warning.{number}": text for number, text in enumerate(assessment.warnings, 1)},
+        **junit_properties(assessment.differences),
     }
     for failure in assessment.tested:
         figures[f"{failure.name}.acked_lost"] = failure.acked_lost
@@ -84,6 +87,7 @@ def _verdict_case(assessment: Assessment) -> Element:
     lines = [
         answer(assessment),
         early_end(assessment),
+        *described(assessment.differences),
         f"repeat: {assessment.replay}",
         f"store: {assessment.store}",
     ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Final
 
+from outlast.history._lab_differences import ACCEPT_OPTION, decisive_summary
 from outlast.history.assessment import AssessedFinding, Assessment, FindingKind
 from outlast.report.assessment.findings import by_severity, fails, is_intended_wait
 from outlast.report.assessment.wording import count, elapsed, listed, seconds
@@ -26,16 +27,23 @@ _ENDED_EARLY: Final = {
 def answer(assessment: Assessment) -> str:
     """Return the result in one sentence."""
     findings = by_severity(assessment.findings)
+    differs = decisive_summary(assessment.differences)
+    subject = "A modified copy of this configuration" if differs else "This configuration"
     if failing := [finding for finding in findings if fails(finding)]:
         happened = listed(list(dict.fromkeys(map(_what_happened, failing))))
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
-        return f"This configuration {happened}; {_fixes(fixed, len(failing))}."
+        return f"{subject} {happened}; {_fixes(fixed, len(failing))}."
     if not assessment.tested:
         return "There is no verdict, because no failure was tested on a real cluster."
     tested = count(len(assessment.tested), "tested failure")
+    if differs and not assessment.differences_accepted:
+        return (
+            f"There is no verdict: {differs}. Review the differences, and add {ACCEPT_OPTION} to get a verdict on "
+            "the lab as it is."
+        )
     if assessment.verdict != "pass":
         return f"There is no verdict: the results of {tested} are not enough to assess this configuration."
-    text = f"This configuration survived {tested}"
+    text = f"{subject} survived {tested}"
     accepted = [finding for finding in findings if finding.accepted and finding.status == "confirmed"]
     if not all(map(is_intended_wait, accepted)):
         text += ", with data loss that your RPO accepts"

@@ -10,6 +10,7 @@ from typing import Final
 from rich.console import Console
 
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast.report._lab_differences import add_differences
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
 from outlast.report.assessment.recovery import (
@@ -57,7 +58,7 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
         assessment: The assessment.
         reference: What ``outlast report`` needs to find it.
     """
-    out, entries = _overview(console, assessment, verbose=False), finding_entries(assessment)
+    out, entries = _overview(console, assessment, verbose=False, brief=True), finding_entries(assessment)
     confirmed = [entry for entry in entries if entry.finding.status == "confirmed"]
     if confirmed:
         out.heading("Confirmed findings")
@@ -85,10 +86,11 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
     out.print()
 
 
-def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
+def _overview(console: Console, assessment: Assessment, verbose: bool, *, brief: bool = False) -> Lines:
     out = Lines(console, 3, _LABEL_WIDTH)
     below = (early_end(assessment), "bold yellow"), (assessment.cluster, "dim")
     out.verdict(assessment.verdict, answer(assessment), *below)
+    add_differences(out, assessment.differences, brief=brief)
     _recovery_table(out, assessment, verbose)
     return out
 

@@ -22,6 +22,7 @@ from outlast.checkers.causes.cause import Cause
 from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.split_brain import two_writers
 from outlast.checkers.durability.writes import seconds_in
+from outlast.history._lab_differences import described
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
 from outlast.history.wording import joined, percent_beside, plural, seconds_beside
@@ -236,6 +237,7 @@ def _environment() -> Environment:
     made.filters["moment"] = lambda at_s: f"{round(at_s, 1) + 0.0:,.1f} s"
     made.filters["percent"] = lambda share: percent_beside(share, 0.0)
     made.filters["unbroken"] = lambda text: re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", text)
+    made.filters["described"] = described
     made.filters["plural"] = plural
     made.filters["subjects"] = _subjects
     made.filters["sentence"] = _sentence

@@ -209,6 +209,7 @@ def _groups(change: SettingsChange) -> list[list[Path]]:
 def _effective(spec: ClusterSpec) -> dict[Path, str]:
     """Return a cluster's values in one spelling, with the timeouts that apply whether they are stated or not."""
     values = {path: plain_value(switch(value)) for path, value in _leaves(to_document(spec))}
+    del values["differences",]  # an edit moves their lines
     # An import guesses the first primary from the tags, so that may move with them.
     values |= {
         ("nodes", index, "role"): "standby" for index, node in enumerate(spec.nodes) if node.role == "primary"

@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.checkers.base import Verdict
 from outlast.config.cluster import NodeSpec
+from outlast.history._lab_differences import described
 from outlast.history.history import JSON
 from outlast.plugins.postgres.soak.cost import CostFigures
 from outlast.plugins.postgres.soak.diary import RULE, TITLE, Diary
@@ -44,6 +45,7 @@ def close(diary: Diary, outcome: RunResult, cluster: Cluster, measured: SoakFigu
     say(verdict, "SUCCESS" if passed else "WARNING")
     postgresql = outcome.report().postgresql
     versions = version_lines([(postgresql.ran, postgresql.warning)])
+    versions += tuple(f"Differs from your files: {line}" for line in described(cluster.spec.differences))
     for line in versions:
         say(line, "WARNING" if line == postgresql.warning else "REPORT")
     times = measured.times

@@ -1,0 +1,65 @@
+"""A way in which a lab differs from the files that it was imported from, and how reports word it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.history.documents import Documented
+from outlast.history.wording import plural
+
+ACCEPT_OPTION: Final = "--accept-differences"
+_PLACES_MAX: Final = 3
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LabDifference(Documented):
+    """Something that the lab replaces, drops, moves or adds.
+
+    Attributes:
+        line: None if the file lacks a setting, or if the difference concerns the entire file.
+        yours: The setting's name, or what the files amount to. It never quotes a value that may be a secret.
+        lab: What the lab does instead.
+        decisive: Whether it can change who is promoted, whether commits survive, whether a node rejoins, or how
+            clients find the primary.
+    """
+
+    file: str
+    line: int | None = None
+    yours: str
+    lab: str
+    decisive: bool = True
+
+    @property
+    def place(self) -> str:
+        """``file:line``, or the file alone."""
+        return self.file if self.line is None else f"{self.file}:{self.line}"
+
+
+def differences_in(cluster: Mapping[str, object]) -> tuple[LabDifference, ...]:
+    """Return the differences in a stored cluster document."""
+    stored = cluster.get("differences")
+    return tuple(map(LabDifference.from_document, stored)) if isinstance(stored, list) else ()
+
+
+def described(differences: Iterable[LabDifference], *, decisive: bool = True) -> list[str]:
+    """Return a line for each decisive, or each harmless, difference. One that several files repeat comes once."""
+    places: dict[str, list[str]] = {}
+    for one in differences:
+        if one.decisive == decisive:
+            places.setdefault(f"{one.yours}: {one.lab}", []).append(one.place)
+    return [
+        f"{', '.join(at[:_PLACES_MAX])}{', …' if at[_PLACES_MAX:] else ''}: {text}"
+        for text, at in places.items()
+    ]
+
+
+def decisive_summary(differences: Sequence[LabDifference]) -> str:
+    """Return a clause that counts the decisive differences, or "" if there are none."""
+    count = len(described(differences))
+    return (
+        f"the lab differs from your files in {plural(count, 'way')} that can change the result"
+        if count
+        else ""
+    )

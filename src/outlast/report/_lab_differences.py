@@ -1,0 +1,52 @@
+"""Shows how a lab differed from the imported files: in a terminal, in JUnit and in a run's JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from outlast.history._lab_differences import LabDifference, described
+from outlast.report.lines import Lines
+
+if TYPE_CHECKING:
+    from outlast.history.differences import SettingDifference
+    from outlast.history.history import JSON
+
+_BRIEF_MAX: Final = 10
+
+
+def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: bool = False) -> None:
+    """Add the decisive differences. brief: leave the end of a long list to the full report."""
+    lines = described(differences)
+    if brief and len(lines) > _BRIEF_MAX + 1:
+        lines[_BRIEF_MAX:] = [f"and {len(lines) - _BRIEF_MAX} more; see the full report"]
+    if lines:
+        out.heading("Differences from your files that can change the result")
+    for line in lines:
+        out.prose(line, lead=("   - ", "yellow"))
+
+
+def junit_properties(differences: Sequence[LabDifference]) -> dict[str, str]:
+    """Return a property for each difference."""
+    return {
+        f"{name}.{number}": line
+        for name, decisive in (("difference", True), ("harmless_difference", False))
+        for number, line in enumerate(described(differences, decisive=decisive), 1)
+    }
+
+
+def run_entries(
+    from_files: Sequence[LabDifference], from_defaults: Sequence[SettingDifference] | None
+) -> list[dict[str, JSON]] | None:
+    """Return ``differences`` of a run's JSON. Every entry has the fields of both kinds."""
+    entries = [
+        one.to_document()
+        | {"program": "import", "setting": one.yours, "value": one.lab, "default": None}
+        | {"stated": False, "affects_failover": one.decisive}
+        for one in from_files
+    ]
+    entries += [
+        {"file": None, "line": None, "yours": None, "lab": one.value, "decisive": False, **one.to_document()}
+        for one in from_defaults or ()
+    ]
+    return None if from_defaults is None and not entries else entries
