@@ -21,7 +21,7 @@ def drilled(
     made = outlast("import", *(str(IMPORTS / name) for name in files), "-o", str(cluster))
     assert made.code == 0, made.err
     words = [word for text in ("ports={}", *sets) for word in ("--set", text)]
-    words.append("--fetch")
+    words += ["--fetch", "--accept-differences"]
     done = outlast("drill", drill, "--system", str(cluster), *words, "--json", "--seed", "7", timeout_s=300)
     assert done.code == 0, done.out + done.err
     assert outlast("validate", str(cluster)).code == 0

@@ -10,6 +10,8 @@ from outlast.history.documents import Documented
 from outlast.history.wording import plural
 
 ACCEPT_OPTION: Final = "--accept-differences"
+ENTIRE_FILE: Final = "this configuration"
+"""``yours`` of a difference that concerns no particular setting."""
 _PLACES_MAX: Final = 3
 
 
@@ -48,7 +50,8 @@ def described(differences: Iterable[LabDifference], *, decisive: bool = True) ->
     places: dict[str, list[str]] = {}
     for one in differences:
         if one.decisive == decisive:
-            places.setdefault(f"{one.yours}: {one.lab}", []).append(one.place)
+            text = one.lab if one.yours == ENTIRE_FILE else f"{one.yours}: {one.lab}"
+            places.setdefault(text, []).append(one.place)
     return [
         f"{', '.join(at[:_PLACES_MAX])}{', …' if at[_PLACES_MAX:] else ''}: {text}"
         for text, at in places.items()

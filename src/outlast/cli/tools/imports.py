@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from outlast.cli._differences import accept_option
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option
 from outlast.cli.output import MANNER, print_json, write_file
 from outlast.config import to_document
 from outlast.config.importers.base import Action, At, ImportNote
 from outlast.config.importers.registry import IMPORTERS
+from outlast.history._lab_differences import ACCEPT_OPTION, decisive_summary, described
 from outlast.history.wording import plural
 from outlast.plugins.postgres.importers.cluster_file import checked, cluster_text
 from outlast.plugins.postgres.importers.evidence import ImportedFact, ImportOptions, location
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 
 
 @click.command("import")
-@click.argument("files", metavar="FILE…", nargs=-1, required=True)
+@click.argument("files", metavar="FILE|DIR…", nargs=-1, required=True)
 @click.option(
     "--format",
     "-f",
@@ -46,6 +48,7 @@ if TYPE_CHECKING:
     metavar="KEY=VALUE",
     help="Override a cluster setting; can be repeated.",
 )
+@accept_option
 @json_option
 def import_(
     files: tuple[str, ...],
@@ -59,9 +62,11 @@ def import_(
     """Convert your existing configuration, such as patroni.yml and haproxy.cfg, to a cluster file.
 
     All files must describe the same cluster. The report lists its cluster manager, nodes, roles, synchronous mode,
-    timeouts and PostgreSQL version, and marks each as read, assumed or unknown. With -v, it also shows how each line
-    was used. Passwords are not imported.
+    timeouts and PostgreSQL version, and marks each as read, assumed or unknown. It then lists the differences from
+    your files that keep a run from passing. With -v, it also shows how each line was used. Passwords are not imported.
     """
+    if stated.pop("accept_differences"):
+        stated["settings"] += ("accept_differences=on",)
     options = ImportOptions(nodes=nodes, **stated)
     imported = checked(import_files(files, ThisMachine(), format_=format_, options=options), files)
     text = cluster_text(imported, files)
@@ -80,7 +85,11 @@ def import_(
 
 def _report(imported: Imported) -> Iterator[str]:
     yield from (f"{fact.name:8} {fact.value}  [{fact.source}]" for fact in imported.facts)
-    yield from (f"warning: {warning}" for warning in imported.warnings)
+    yield from (f"warning: {warning}" for warning in imported.warnings if warning.harmless)
+    if summary := decisive_summary(imported.spec.differences):
+        accepted = imported.spec.accept_differences
+        yield f"warning: {summary}{'' if accepted else f', so no run passes without {ACCEPT_OPTION}'}:"
+        yield from (f"  - {line}" for line in described(imported.spec.differences))
     if MANNER.verbose:
         yield from map(_note_line, imported.notes)
     spec, counts = imported.spec, ", ".join(f"{len(imported.of(action))} {action}" for action in Action)
@@ -100,6 +109,7 @@ def _document(imported: Imported, out_file: str | None, text: str) -> dict[str, 
         "system": imported.spec.system,
         "facts": {fact.name.value: _fact(fact) for fact in imported.facts},
         "warnings": [{**_place(warning.at), "text": warning.text} for warning in imported.warnings],
+        "differences": [one.to_document() for one in imported.spec.differences],
         "cluster": to_document(imported.spec),
         "text": text,
         "refused": None,  # a refused cluster is an error

@@ -46,14 +46,17 @@ _FLOAT = re.compile(
 )
 
 
-def parse_yaml(text: str, *, tags: bool = False) -> tuple[object, Lines]:
+def parse_yaml(
+    text: str, *, tags: bool = False, repeated: list[tuple[str, int]] | None = None
+) -> tuple[object, Lines]:
     """Return the value of a YAML document and the lines of its keys; None for an empty document. tags: pass over them
     instead of refusing them; a tagged scalar is text. Such files are for YAML 1.1 programs, so 0600 is octal.
+    repeated: let the last of duplicate keys win, as PyYAML does, and add each overridden key and its line to this list.
 
     Raises ReadError for anything that is not one YAML 1.2 document.
     """
     try:
-        return _Builder(YAML(typ="safe", pure=True).parse(text), tags=tags).document()
+        return _Builder(YAML(typ="safe", pure=True).parse(text), tags=tags, repeated=repeated).document()
     except MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         raise ReadError(error.problem or "invalid YAML", mark.line + 1 if mark else None) from error
@@ -62,9 +65,12 @@ def parse_yaml(text: str, *, tags: bool = False) -> tuple[object, Lines]:
 
 
 class _Builder:
-    def __init__(self, events: Iterator[Event], *, tags: bool) -> None:
+    def __init__(
+        self, events: Iterator[Event], *, tags: bool, repeated: list[tuple[str, int]] | None
+    ) -> None:
         self._events = events
         self._tags = tags
+        self._repeated = repeated
         self._anchors: dict[str, object] = {}
         self._lines: Lines = {}
         self._key_lines: dict[int, tuple[object, dict[str, int]]] = {}
@@ -125,7 +131,9 @@ class _Builder:
                 parents = self._parents(event, path)
                 continue
             if key in mapping:
-                raise ReadError(f"duplicate key {key!r}", _line(event))
+                if self._repeated is None:
+                    raise ReadError(f"duplicate key {key!r}", _line(event))
+                self._repeated.append((key, key_lines[key]))
             self._lines[(*path, key)] = key_lines[key] = _line(event)
             mapping[key] = self._value(next(self._events), (*path, key))
         inherited: dict[str, object] = {}

@@ -32,9 +32,9 @@ _SECRET_WORD: Final = re.compile(
 )
 
 
-def tolerant_yaml(text: str) -> tuple[object, Lines]:
+def tolerant_yaml(text: str, repeated: list[tuple[str, int]] | None = None) -> tuple[object, Lines]:
     """Parse YAML in which tags are passed over: people's files have ``!vault`` and ``!reset``."""
-    return parse_yaml(text, tags=True)
+    return parse_yaml(text, tags=True, repeated=repeated)
 
 
 class Action(StrEnum):
@@ -60,11 +60,15 @@ class At:
 
 @dataclass(frozen=True, slots=True)
 class ImportNote:
-    """What became of one line of a person's file, and why. No password is ever in its words."""
+    """What became of one line of a person's file, and why. No password is ever in its words.
+
+    A line that is changed or left out is a decisive difference, unless its note is ``harmless``.
+    """
 
     at: At
     action: Action
     words: str
+    harmless: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,9 +114,9 @@ class Source:
             if re.search(r"^[^#\s]", text, re.MULTILINE):
                 yield replace(self, text="\n" * start + text)
 
-    def yaml(self) -> Document:
-        """Return what it holds as YAML. Raises ConfigError; tags are passed over, since people's files have them."""
-        return parse_document(self.text, file=self.file, parser=tolerant_yaml)
+    def yaml(self, repeated: list[tuple[str, int]] | None = None) -> Document:
+        """Return what it holds as YAML, ignoring tags. Raises ConfigError. repeated: see ``parse_yaml``."""
+        return parse_document(self.text, file=self.file, parser=lambda text: tolerant_yaml(text, repeated))
 
 
 def merged(value: JsonValue) -> JsonValue:

@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.config.importers.base import At, Source
 from outlast.config.importers.importer import Importer
+from outlast.errors import ConfigError
 from outlast.registry import Registry
 
 IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
@@ -20,6 +21,10 @@ _FROM_A_POD: Final = (
     "copy the manager's configuration out of a running pod (kubectl exec POD -- cat FILE) "
     "and import that, with --nodes for the number of replicas"
 )
+
+
+class UnknownFormatError(ConfigError):
+    """No importer recognises a file."""
 
 
 def by_rank() -> list[Importer]:
@@ -62,8 +67,9 @@ def importer_of(source: Source, format_: str | None) -> Importer:
                     hint="if the chart deploys an operator's resource, import the output of helm template; otherwise "
                     f"{_FROM_A_POD}",
                 )
-        raise At(source.file, None, "").error(
+        raise UnknownFormatError(
             "cannot detect the file format",
+            file=source.file,
             hint=f"specify it with --format: {', '.join(known.name for known in by_rank())}",
         )
     return importer

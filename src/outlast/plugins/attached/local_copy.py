@@ -25,6 +25,8 @@ from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
 from outlast.plugins.attached.managers import ATTACHMENTS, LOOK_TIMEOUT_S, NO_MANAGER, SwitchoverAttachment
 from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.importers._hba import compare_hba
+from outlast.plugins.postgres.importers._topology import compare_placement
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.options import setting_option
@@ -81,9 +83,12 @@ class LiveImporter:
         assert survey is not None
         for path in [*draft.settings, *draft.defaults]:
             if path[0] in _REPLACED or path in live.settings:
-                draft.retract(path, "overridden by the running cluster's setting")
+                draft.retract(path, "overridden by the running cluster's setting", harmless=True)
         draft.take(at, ("name",), cluster_name(self.attached.name))
         self._take_manager(draft, at)
+        compare_placement(draft)  # while the nodes still have the addresses in the files
+        compare_hba(draft, at)
+        has_rules, draft.hba, draft.logins = bool(draft.hba), [], []
         self._take_nodes(draft, at)
         self._take_sync(draft, at, survey.settings.get("synchronous_standby_names", ""))
         commit = survey.settings.get("synchronous_commit", "on")
@@ -95,6 +100,9 @@ class LiveImporter:
             draft.take(at, path, value)
         for kind in live.services:
             draft.service(kind, kind, at)
+        if not has_rules:
+            yours = "the servers' pg_hba rules, scripts and placement cannot be read remotely"
+            draft.differ(at, yours, "the lab supplies its own; add the nodes' configuration files")
         for text in (*live.warnings, *self._differences(survey)):
             draft.warn(at, text)
         for path, text in live.unseen.items():
@@ -107,6 +115,7 @@ class LiveImporter:
             draft.warn(
                 at,
                 "no proxy was imported; if clients connect through one, add its haproxy.cfg or pgbouncer.ini",
+                harmless=True,
             )
 
     def _take_manager(self, draft: Draft, at: At) -> None:

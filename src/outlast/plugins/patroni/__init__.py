@@ -14,6 +14,7 @@ PLUGIN = Plugin(
         "helm-cloudnative-pg": ".importers.cloudnative:CHART",
         "helm-pgo": ".importers.pgo_values:CHART",
         "autobase": ".importers.inventory:InventoryImporter",
+        "etcd": ".importers._etcd:EtcdImporter",
     },
     containers={"patroni": ".importers.containers:PatroniContainers"},
     attachments={"patroni": ".attachment:PatroniAttachment"},

@@ -10,9 +10,11 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.config.importers.base import Action, At, Source, is_secret, shown
 from outlast.plugins.pgpool.defaults import PGPOOL
 from outlast.plugins.pgpool.refusals import BACKEND_FLAGS, refusals
+from outlast.plugins.postgres.importers._hba import REPLICATION
+from outlast.plugins.postgres.importers._records import NeededLogin
 from outlast.plugins.postgres.importers.conf_file import read_conf, version_in
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
@@ -102,6 +104,10 @@ class PgpoolImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take the backends as nodes and what Pgpool-II does with them."""
+        with draft.copy_of(self.name, At(source.file, None, "")):
+            self._take(source, draft)
+
+    def _take(self, source: Source, draft: Draft) -> None:
         lines = read_conf(source, draft)
         at = lines["backend_hostname0"].at if "backend_hostname0" in lines else At(source.file, None, "")
         draft.claim("pgpool", 7, at)
@@ -117,20 +123,22 @@ class PgpoolImporter:
             return
         draft.service("pgpool", "pgpool", at)
         has_watchdog = _take_watchdog(draft, lines)
+        _note_missing(draft, lines, At(source.file, None, ""))
         for line in lines.values():
             is_superseded = _RENAMED.get(line.name) in lines
             if is_superseded:
-                draft.leave_out(line.at, f"superseded by {_RENAMED[line.name]}")
+                draft.leave_out(line.at, f"superseded by {_RENAMED[line.name]}", harmless=True)
             elif has_watchdog and _WATCHDOG_TIMING.fullmatch(line.name):
                 draft.take(line.at, ("pgpool", line.name), line.value)
             elif not _BACKEND.fullmatch(line.name) and line.name != "use_watchdog":
-                _setting(draft, line)
+                _setting(draft, line, has_watchdog=_value(lines, "use_watchdog") in _ON)
         for name in (*_DEFAULTS, *(_WATCHDOG_DEFAULTS if has_watchdog else ())):
             draft.default(("pgpool", name), PGPOOL.defaults[name], "Pgpool-II's default")
         if str({**draft.defaults, **draft.settings}["pgpool", "health_check_period"][0]) == "0":
             draft.warn(
                 lines["health_check_period"].at if "health_check_period" in lines else At(at.file, None, ""),
                 "health_check_period is 0, so Pgpool-II detects a failed server only when a client uses it",
+                harmless=True,
             )
         if not _value(lines, "failover_command"):
             draft.warn(
@@ -138,6 +146,23 @@ class PgpoolImporter:
                 "failover_command is not set, so your Pgpool-II never promotes a standby, but the lab's does; if "
                 "another cluster manager handles failover, specify it with --system",
             )
+
+
+def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
+    """Record what the lab sets although the file does not."""
+    draft.logins.append(NeededLogin("replication", REPLICATION, None))
+    if "listen_addresses" not in lines:
+        draft.differ(
+            at, "listen_addresses is not set, so it is localhost", "the lab's Pgpool-II accepts all clients"
+        )
+    if len(draft.nodes) > 2 and not (
+        _value(lines, "follow_primary_command") or _value(lines, "follow_master_command")
+    ):
+        draft.differ(at, "follow_primary_command is not set", _COMMANDS["follow_primary_command"])
+    if not _value(lines, "sr_check_user"):
+        draft.differ(
+            at, "sr_check_user is not set", "in the lab, Pgpool-II connects to the servers as the superuser"
+        )
 
 
 def _value(lines: Mapping[str, Assignment], name: str) -> str:
@@ -174,7 +199,7 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
             servers[number] = _server(parts)
             continue
         for line in parts.values():
-            draft.leave_out(line.at, f"backend {number} does not specify a PostgreSQL server")
+            draft.leave_out(line.at, f"backend {number} does not specify a PostgreSQL server", harmless=True)
         if host:
             draft.warn(
                 parts["hostname"].at, f"{shown(host)} appears to be a proxy, so it is not imported as a node"
@@ -185,8 +210,13 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
         draft.accept(server.at, f"the node {node.name} (Pgpool-II backend {number})")
         for part, line in parts.items():
             if part == "port":
-                note = draft.accept if line.value == "5432" else draft.change
-                note(line.at, "in the lab, each server listens on port 5432 on a separate host")
+                action = Action.TAKEN if line.value == "5432" else Action.CHANGED
+                draft.note(
+                    line.at,
+                    action,
+                    "in the lab, each server listens on port 5432 on a separate host",
+                    harmless=True,
+                )
             elif part == "application_name":
                 draft.accept(line.at, "used as the node name")
             elif part == "data_directory":
@@ -194,18 +224,22 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
                 if version and ("production_version",) not in draft.settings:
                     take_version(draft, version, line.at)
                 else:
-                    draft.leave_out(line.at, "the lab uses its own file locations")
+                    draft.leave_out(line.at, "the lab uses its own file locations", harmless=True)
             elif part != "hostname" and is_manager:
                 value = _flags(line) if part == "flag" else line.value
                 why = "" if value == line.value else f"the file has {shown(line.value)}"
-                draft.take(line.at, ("pgpool", f"backend_{part}{place}"), value, why=why)
+                draft.take(line.at, ("pgpool", f"backend_{part}{place}"), value, why=why, harmless=True)
         if is_manager:
             node.tags["node_id"] = place
         is_primary = re.search("always_(primary|master)", _value(parts, "flag")) is not None
         if is_primary and not any(other.role == "primary" for other in draft.nodes):
             node.role = "primary"
             if is_manager:
-                draft.warn(parts["flag"].at, "Pgpool-II sends writes to this backend even after a failover")
+                draft.warn(
+                    parts["flag"].at,
+                    "Pgpool-II sends writes to this backend even after a failover",
+                    harmless=True,
+                )
 
 
 def _server(parts: Mapping[str, Assignment]) -> ListedServer:
@@ -260,38 +294,55 @@ def _in_units(line: Assignment) -> str:
     return str(int(match[1]) * _UNITS_MS.get(match[2], own_ms) // own_ms)
 
 
-def _setting(draft: Draft, line: Assignment) -> None:
+def _setting(draft: Draft, line: Assignment, *, has_watchdog: bool) -> None:
     name, at = line.name, line.at
     if name == "failover_command" and (ranks := _RANKS.search(line.value)):
         priorities = {node: int(rank) for node, rank in re.findall(r"(\S+)=(\d+)", ranks[1])}
         for node in draft.nodes:
             node.priority = priorities.get(node.name, node.priority)
         draft.accept(at, "used as the node priorities")
+        draft.differ(at, name, _COMMANDS[name])
     elif name in _COMMANDS:
         if line.value:
             draft.leave_out(at, _COMMANDS[name])
     elif is_secret(name) and name != "enable_pool_hba":
-        draft.leave_out(at, "the lab generates its own passwords and keys")
+        draft.leave_out(at, "the lab generates its own passwords and keys", harmless=True)
     elif name in _OURS:
-        draft.leave_out(at, "the lab uses its own listen addresses and file locations for Pgpool-II")
+        draft.leave_out(
+            at,
+            "the lab uses its own listen addresses and file locations for Pgpool-II",
+            harmless=name != "listen_addresses" or line.value in ("*", "0.0.0.0"),
+        )
     elif name in _LOGS:
-        draft.leave_out(at, "the lab configures logging itself; view the logs with outlast logs")
+        draft.leave_out(
+            at, "the lab configures logging itself; view the logs with outlast logs", harmless=True
+        )
     elif name == "enable_pool_hba":
-        draft.leave_out(at, "in the lab, Pgpool-II always requires password authentication")
+        draft.leave_out(at, "in the lab, Pgpool-II always requires password authentication", harmless=True)
     elif name.rstrip("0123456789") in _CHECKED_AS:
-        draft.leave_out(at, "in the lab, Pgpool-II connects to the servers as the superuser")
+        draft.leave_out(
+            at, "in the lab, Pgpool-II connects to the servers as the superuser", harmless=not line.value
+        )
     elif name.startswith(
         ("wd_", "hostname", "pgpool_port", "heartbeat_", "other_", "delegate_", "if_", "arping_", "trusted_")
     ):
-        draft.leave_out(at, "the lab uses its own watchdog addresses and commands")
+        draft.leave_out(
+            at,
+            "the lab uses its own watchdog addresses and commands",
+            harmless=not has_watchdog or not line.value,
+        )
     elif name == "backend_clustering_mode":
         note = draft.accept if line.value == "streaming_replication" else draft.change
         note(at, "the lab's servers use streaming replication")
     elif name in _GONE:
-        draft.leave_out(at, "Pgpool-II 4.2 replaced this parameter with backend_clustering_mode")
+        draft.leave_out(
+            at, "Pgpool-II 4.2 replaced this parameter with backend_clustering_mode", harmless=True
+        )
     elif name.startswith("ssl"):
         draft.leave_out(
-            at, "the lab does not use your certificates; set tls=on to generate test certificates"
+            at,
+            "the lab does not use your certificates; set tls=on to generate test certificates",
+            harmless=name != "ssl" or line.value.lower() not in _ON,
         )
     elif name == "health_check_max_retries" and not re.fullmatch("[0-9]{1,9}", line.value):
         raise at.error(f"must be an integer, got {shown(line.value)}")
@@ -299,11 +350,17 @@ def _setting(draft: Draft, line: Assignment) -> None:
         draft.take(at, ("pgpool", name), _in_units(line))
     elif line.value == "" or "/" in line.value:
         draft.leave_out(
-            at, "the value is empty" if line.value == "" else "this path does not exist in the lab"
+            at,
+            "the value is empty" if line.value == "" else "this path does not exist in the lab",
+            harmless=not line.value,
         )
     elif name in _RENAMED:
         draft.take(
-            at, ("pgpool", _RENAMED[name]), line.value, why=f"{name} is the former name of this setting"
+            at,
+            ("pgpool", _RENAMED[name]),
+            line.value,
+            why=f"{name} is the former name of this setting",
+            harmless=True,
         )
     else:
         draft.take(at, ("pgpool", name), line.value)

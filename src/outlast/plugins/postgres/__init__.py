@@ -79,6 +79,7 @@ PLUGIN = Plugin(
         "haproxy": ".importers.haproxy:HaproxyImporter",
         "pgbouncer": ".importers.pgbouncer:PgbouncerImporter",
         "postgresql": ".importers.postgresql_conf:PostgresqlImporter",
+        "pg_hba": ".importers._hba:HbaImporter",
     },
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",

@@ -13,6 +13,10 @@ from pydantic import JsonValue
 
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.postgres.importers._harmless import LOGGING
+from outlast.plugins.postgres.importers._hba import REPLICATION
+from outlast.plugins.postgres.importers._records import NeededLogin
+from outlast.plugins.postgres.importers._topology import machine_of
 from outlast.plugins.postgres.importers.conf_file import connection_options, read_conf, version_in
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
@@ -28,6 +32,27 @@ _HOOKS: Final = (
     "event_notification_command",
 )
 _USUAL_COMMANDS: Final = {"promote_command": "standby promote", "follow_command": "standby follow"}
+_PLAIN_COMMAND: Final = (r"([\w./-]*/)?repmgr(OPTION)* {}(OPTION)*").replace(
+    "OPTION",
+    r""" ((-f ?|--config-file[= ])["']?[\w./-]+["']?|--log-to-file|-v|--verbose|(-L|--log-level)[= ]\w+"""
+    r"|--upstream-node-id[= ]%n)",
+)
+"""The command that the lab runs too: nothing is chained to it, and its options only name files and logging."""
+_ADDRESSING: Final = (
+    "host",
+    "hostaddr",
+    "port",
+    "user",
+    "dbname",
+    "password",
+    "passfile",
+    "application_name",
+)
+_HARMLESS: Final = (
+    *("data_directory", "config_directory", "pg_bindir", "repmgr_bindir", "passfile", "repmgrd_pid_file"),
+    *("replication_user", "replication_type", "event_notifications"),
+)
+_SLOTS: Final = "the lab's standbys use replication slots"
 _DELAYS: Final = ("promote_delay", "failover_delay", "recovery_min_apply_delay")
 _SWITCHES: Final = {
     **dict.fromkeys(("on", "true", "yes", "1"), True),
@@ -69,24 +94,69 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
     host, port = options.get("host") or options.get("hostaddr", ""), options.get("port", "5432")
     if node is None and "witness" in f"{name} {host}".lower():
         draft.service("witness", name or "witness", at)
+        draft.differ(at, "the witness", "the lab runs it on its own host, in the primary's location")
         draft.warn(
             at,
             f"{shown(name)} is assumed to be the witness because of its name; repmgr.conf does not specify a role",
+            harmless=True,
         )
         for line in lines.values():
             draft.leave_out(
                 line.at,
                 "in the lab, the witness uses the same settings as the nodes and is in the primary's location",
+                harmless=True,
             )
         return
-    node = node or draft.node(name, host, int(port) if re.fullmatch("[0-9]{1,5}", port) else None, at)
+    is_own_file = node is None
+    node = node or draft.own_node(name, host, int(port) if re.fullmatch("[0-9]{1,5}", port) else None, at)
     _take_node(draft, node, lines)
     _take_failover(draft, node, lines.get("failover"), at)
-    _take_connection(draft, options, lines["conninfo"].at if "conninfo" in lines else at)
-    _default_timing(draft, lines, at)
-    for line in lines.values():
-        if line.name not in _OF_NODE:
-            _take_setting(draft, line)
+    with draft.copy_of("repmgr.conf", At(source.file, None, "")):
+        connection = lines["conninfo"].at if "conninfo" in lines else at
+        _take_connection(draft, options, connection)
+        _default_timing(draft, lines, at)
+        for line in lines.values():
+            if line.name not in _OF_NODE:
+                _take_setting(draft, line)
+    _note_missing(draft, lines, At(source.file, None, ""))
+    if is_own_file:
+        _check_identity(draft, lines, options, connection)
+
+
+def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
+    """Record what the lab sets although the file does not."""
+    for name, command in _USUAL_COMMANDS.items():
+        if name not in lines:
+            draft.differ(at, f"{name} is not set", f"the lab uses repmgr {command}")
+    if "use_replication_slots" not in lines:
+        draft.differ(at, "use_replication_slots is not set, so it is off", _SLOTS)
+    for name in ("node_id", "node_name", "data_directory"):
+        if name not in lines:
+            draft.differ(at, f"{name} is not set", "the lab supplies it", harmless=True)
+
+
+def _check_identity(
+    draft: Draft, lines: Mapping[str, Assignment], options: Mapping[str, str], at: At
+) -> None:
+    """Record what would keep the other nodes from registering or reaching this one."""
+    host, user = options.get("host") or options.get("hostaddr", ""), options.get("user")
+    if host.startswith("/") or machine_of(host) == "localhost":
+        draft.differ(
+            at,
+            "conninfo has no address that other hosts can reach",
+            "all of the lab's nodes reach each other",
+        )
+    if line := lines.get("node_id"):
+        if (taken := f"node_id {line.value}") in draft.supplied:
+            draft.differ(line.at, f"two nodes have {shown(taken)}", "each node in the lab has its own")
+        draft.supply(taken)
+    replicator = lines["replication_user"].value if "replication_user" in lines else user
+    database = options.get("dbname") or user or "postgres"
+    draft.logins += [
+        NeededLogin("replication", REPLICATION, replicator),
+        NeededLogin("repmgr", database, user),
+        NeededLogin("repmgr", database, user, "own address"),
+    ]
 
 
 def _number(line: Assignment, least: int) -> int:
@@ -134,6 +204,7 @@ def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: A
             draft.warn(
                 at,
                 f"failover is manual{'' if line else f' ({_DEFAULT})'}, so no standby is promoted automatically",
+                harmless=True,
             )
     for other in never:
         other.priority = 0
@@ -147,7 +218,11 @@ def _take_connection(draft: Draft, options: Mapping[str, str], at: At) -> None:
     kept = " ".join(f"{name}={options[name]}" for name in settings.CONNECTION_MAXIMA if name in options)
     if kept:
         draft.take(at, ("repmgr", "conninfo"), kept)
-    draft.default(("repmgr", "conninfo"), f"connect_timeout={settings.CONNECT_TIMEOUT_S}", _DEFAULT)
+    # Any value replaces the lab's own timeouts, and this one changes nothing else.
+    draft.default(("repmgr", "conninfo"), "keepalives=1", "libpq's default")
+    draft.expect_same(at, ("repmgr", "login"), [options.get(name) for name in ("user", "dbname", "password")])
+    for name in sorted(options.keys() - {*settings.CONNECTION_MAXIMA, *_ADDRESSING}):
+        draft.differ(at, f"conninfo has the option {shown(name)}", "the lab omits it")
 
 
 def _default_timing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
@@ -168,10 +243,16 @@ def _default_timing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> No
 def _take_setting(draft: Draft, line: Assignment) -> None:
     name, at = line.name, line.at
     if name in _HOOKS or name in _USUAL_COMMANDS:
-        if name in _USUAL_COMMANDS and _USUAL_COMMANDS[name] in line.value:
+        if name in _USUAL_COMMANDS and re.fullmatch(
+            _PLAIN_COMMAND.format(_USUAL_COMMANDS[name]), " ".join(line.value.split())
+        ):
             draft.accept(at, f"the lab also uses repmgr {_USUAL_COMMANDS[name]}")
+            if name == "follow_command" and "%n" not in line.value:
+                draft.differ(at, "follow_command lacks --upstream-node-id=%n", "the lab adds it")
             return
-        draft.leave_out(at, "this program is not available in the lab")
+        draft.leave_out(
+            at, "this program is not available in the lab", harmless=not line.value and name in _HOOKS
+        )
         if line.value:
             draft.warn(
                 at,
@@ -181,11 +262,15 @@ def _take_setting(draft: Draft, line: Assignment) -> None:
         take_version(draft, version, at)
     elif name == "use_replication_slots":
         note = draft.accept if _SWITCHES.get(line.value.lower()) else draft.change
-        note(at, "the lab's standbys use replication slots")
+        note(at, _SLOTS)
     elif name in settings.DEFAULTS and name != "rejoin_delay" and name != "log_level":
         draft.take(at, ("repmgr", name), _value(line))
     else:
-        draft.leave_out(at, "this repmgr setting is not used in the lab")
+        draft.leave_out(
+            at,
+            "this repmgr setting is not used in the lab",
+            harmless=name in _HARMLESS or bool(LOGGING.fullmatch(name)) or not line.value,
+        )
         if name in _DELAYS and re.match(r"0*[1-9]", line.value):
             draft.warn(at, f"the lab does not support {name}")
 

@@ -1,5 +1,6 @@
 """An unrendered template in an imported file is refused or warned of, unless its value is not needed."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -29,4 +30,8 @@ def test_a_server_whose_address_is_a_template_gets_a_warning(tmp_path):
 def test_a_template_in_a_comment_or_a_password_changes_nothing(tmp_path):
     plain = imported(pgpool_conf(tmp_path, ""))
     found = imported(pgpool_conf(tmp_path, "# {{ ansible_managed }}\nsr_check_password = '{{ secret }}'\n"))
-    assert (found.spec, found.warnings) == (plain.spec, plain.warnings)
+    assert (replace(found.spec, differences=plain.spec.differences), found.warnings) == (
+        plain.spec,
+        plain.warnings,
+    )
+    assert [one.decisive for one in set(found.spec.differences) - set(plain.spec.differences)] == [False]

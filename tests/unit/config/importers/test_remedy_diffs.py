@@ -70,7 +70,8 @@ async def changes(
     """Write files, and return the changes when the first is assessed. more: the user's --set."""
     for name, text in files.items():
         Path(name).write_bytes(text.encode())
-    found = (await read_subject([next(iter(files))], settings=more)).changes(settings)
+    system = "patroni" if "cnpg.yaml" in files else None
+    found = (await read_subject([next(iter(files))], settings=more, system=system)).changes(settings)
     assert all(Path(name).read_bytes() == text.encode() for name, text in files.items())
     return found
 

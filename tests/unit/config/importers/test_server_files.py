@@ -100,7 +100,7 @@ def test_repmgr_files_give_nodes_priorities_and_a_witness(tmp_path: Path) -> Non
         "reconnect_interval": 10,
         "monitor_interval_secs": 2,
         "primary_visibility_consensus": True,
-        "conninfo": "connect_timeout=2",
+        "conninfo": "keepalives=1",
     }
 
 

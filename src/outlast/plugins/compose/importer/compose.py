@@ -9,8 +9,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.config.importers.base import At, Source, shown
 from outlast.errors import ConfigError
+from outlast.plugins.compose.importer._unused import note_rest
 from outlast.plugins.compose.importer.compose_environment import take_database, take_image_version
 from outlast.plugins.compose.importer.compose_files import LoadedProject, load_project
 from outlast.plugins.compose.importer.container import Container
@@ -25,10 +26,6 @@ from outlast.plugins.compose.importer.version_1 import is_project
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, is_address, words_of
 from outlast.plugins.postgres.importers.evidence import Precedence
 
-_LEFT_OUT: Final = {
-    JOB: "this container is a client of the cluster, not a server",
-    OTHER: "a lab runs only databases, load balancers and monitoring",
-}
 _TOP_LEVEL: Final = re.compile(
     r"""^(["']?(services|include)["']?:|\{\s*"(services|version|name)":[\s\S]*"image")""", re.M
 )
@@ -79,7 +76,7 @@ class ComposeImporter:
         warn_of_sync_mentions([*cluster.nodes, *beside], draft)
         if isinstance(name := project.model.get("name"), Text) and cluster_name(name):
             draft.take(name.at, ("name",), cluster_name(name), precedence=Precedence.WEAK)
-        _note_rest(members, draft)
+        note_rest(members, draft)
 
 
 def _note_files(project: LoadedProject, draft: Draft) -> None:
@@ -87,6 +84,7 @@ def _note_files(project: LoadedProject, draft: Draft) -> None:
         draft.warn(
             At(project.override, None, ""),
             "this override file was merged into the main file, as docker compose would do",
+            harmless=True,
         )
     if project.missing:
         path = project.missing[0]
@@ -105,11 +103,13 @@ def _started(project: LoadedProject, draft: Draft) -> list[Classified]:
     for container in containers:
         profiles = [str(profile) for profile in as_list(container.service.get("profiles"))]
         if not container.copies:
-            draft.leave_out(container.at, "the service is scaled to zero replicas")
+            draft.leave_out(container.at, "the service is scaled to zero replicas", harmless=True)
         elif profiles and not active & {"*", *profiles}:
             waiting[container] = profiles[0]
             draft.leave_out(
-                container.at, f"Compose starts this service only with the profile {shown(profiles[0])}"
+                container.at,
+                f"Compose starts this service only with the profile {shown(profiles[0])}",
+                harmless=True,
             )
         elif not container.service.keys() & {"image", "build"}:
             raise container.at.error(
@@ -141,7 +141,9 @@ def _take_nodes(nodes: Sequence[Classified], cluster: ContainerCluster, draft: D
     strangers = [node for node in earlier if not any(node is own for own in ours)]
     if len(earlier) == len(strangers) == 1:
         draft.nodes.remove(strangers[0])
-        draft.change(strangers[0].at, "this file is used as the configuration of every container")
+        draft.change(
+            strangers[0].at, "this file is used as the configuration of every container", harmless=True
+        )
     elif strangers:
         draft.warn(
             strangers[0].at,
@@ -224,7 +226,8 @@ def _warn_of_redefined(project: LoadedProject, members: Sequence[Classified], dr
 
 
 def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
-    for kind, containers in cluster.others.items():
+    # PgBouncer comes last, because its target is compared with HAProxy's ports.
+    for kind, containers in sorted(cluster.others.items(), key=lambda entry: entry[0] == "pgbouncer"):
         if kind == "pgpool" and cluster.nodes and draft.system != "pgpool":
             draft.warn(
                 containers[0].at,
@@ -241,28 +244,3 @@ def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
             take_service(draft, kind, containers)
             if kind == "pgpool":
                 draft.claim(kind, 7, containers[0].at)
-
-
-def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
-    """Give a note to each container, and to each variable and key of a server, that has none yet."""
-    noted = {note.at for note in draft.notes}
-    for member in members:
-        container = member.container
-        if container.at not in noted:
-            draft.leave_out(
-                container.at, _LEFT_OUT.get(member.purpose, "the lab for this cluster does not use it")
-            )
-        elif member.purpose == SERVER:
-            for key, value in container.env.items():
-                if value.at not in noted:
-                    draft.leave_out(
-                        value.at,
-                        "the lab generates its own passwords and keys"
-                        if is_secret(key)
-                        else "only the container image uses this variable",
-                    )
-            if keys := [key for key in container.service if key not in ("image", "environment", "ports")]:
-                draft.leave_out(
-                    keys[0].at,
-                    f"these keys were read only to detect the server's configuration: {', '.join(keys)}",
-                )

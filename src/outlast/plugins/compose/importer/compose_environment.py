@@ -63,10 +63,12 @@ def take_database(draft: Draft, container: Container) -> None:
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}", name) and name != "postgres":
             draft.take(name.at, ("database",), str(name))
         else:
-            draft.leave_out(name.at, "this database name is reserved or not valid in a lab")
+            draft.leave_out(name.at, "this database name is reserved or not valid in a lab", harmless=True)
     if user := container.variable("POSTGRES_USER", "POSTGRESQL_USERNAME", "PGUSER"):
         reason = why_no_user(draft, user)
-        draft.leave_out(user.at, reason) if reason else draft.take(user.at, ("user",), str(user))
+        draft.leave_out(user.at, reason, harmless=True) if reason else draft.take(
+            user.at, ("user",), str(user)
+        )
 
 
 def take_image_version(draft: Draft, container: Container) -> None:

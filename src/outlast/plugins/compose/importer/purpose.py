@@ -74,7 +74,10 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
         text = " ".join(part.text.strip() for part in command)
         if start.search(text) and not re.search(r"\.sh\s+(haproxy|etcd)\b", text):
             return _server_or_job(container, text)
-        for kind, program in _PROGRAMS.items():
+        # A helper such as keepalived may start beside the program that the container is for.
+        for kind, program in sorted(
+            _PROGRAMS.items(), key=lambda entry: entry[0] == OTHER and "keepalived" in text
+        ):
             if runs(program).search(text) or re.search(rf"\.sh\s+({program})(\s|$)", text):
                 return OTHER if re.search(r"etcd\s+(gateway|grpc-proxy)", text) else kind
     for kind in () if container.find(start) else ("pgpool", "haproxy", "pgbouncer", "etcd"):

@@ -86,7 +86,11 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
     _find_unsupported(chosen, draft)
     for name, group in groups.items():
         for member in group if group is not chosen else ():
-            draft.leave_out(member.container.at, f"this server belongs to {shown(name)}, not to this cluster")
+            draft.leave_out(
+                member.container.at,
+                f"this server belongs to {shown(name)}, not to this cluster",
+                harmless=True,
+            )
             if name not in clusters and member.role.cluster != member.container.name and not draft.selected:
                 draft.warn(
                     member.container.at,

@@ -19,6 +19,7 @@ from outlast.plugins.compose.importer.purpose import JOB, STOCK_IMAGE
 from outlast.plugins.compose.importer.readers import ContainerCluster
 from outlast.plugins.compose.importer.shell import expand, is_conditional, runs, split_words
 from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.postgres.importers._records import HbaRules
 from outlast.plugins.postgres.importers.conf_file import read_conf
 from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Fact
@@ -99,7 +100,9 @@ def take_checksums_and_hba(container: Container, draft: Draft) -> None:
     files = [file.source for file in container.files if "pg_hba" in file.name and "monitor" not in file.name]
     if len(files) == 1 and (source := files[0]):
         rules = enumerate(expand(source.text, container.env).splitlines(), start=1)
-        take_hba(draft, [(At(source.file, number, "pg_hba"), rule) for number, rule in rules])
+        lines = [(At(source.file, number, "pg_hba"), rule) for number, rule in rules]
+        take_hba(draft, lines)
+        draft.hba.append(HbaRules(At(source.file, None, ""), lines))
 
 
 def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:

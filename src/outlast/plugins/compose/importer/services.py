@@ -30,7 +30,7 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
     name = draft.service(kind, container.name, container.at)
     draft.accept(container.at, f"the {kind} service")
     for other in containers[1:]:
-        draft.change(other.at, f"the lab runs only one {kind} service, {name}")
+        draft.change(other.at, f"the lab runs only one {kind} service, {name}", harmless=kind not in PROXIES)
     if kind in PROXIES:
         _take_configuration(draft, kind, container)
     for published, target, entry in _ports(container):
@@ -143,7 +143,9 @@ def _take_port(draft: Draft, name: str | None, published: int, entry: object, co
         or ("ports", name) in draft.settings
     ):
         draft.leave_out(
-            at, f"{shown(entry)}: the lab does not publish this port, or uses a free port instead"
+            at,
+            f"{shown(entry)}: the lab does not publish this port, or uses a free port instead",
+            harmless=True,
         )
     else:
         draft.take(at, ("ports", name), published)

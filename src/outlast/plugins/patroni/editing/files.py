@@ -130,7 +130,7 @@ class PatroniEditor(ConfigEditor):
         """Change ``bootstrap.dcs`` where a file has it, and each node's own sections."""
         texts, dynamic, tags = {}, dynamic_settings(change), node_tags(change)
         for source in sources:
-            document = source.yaml().data
+            document = source.yaml([]).data
             own = _overridden(document, dynamic)
             values = own | node_settings(change) | tags.get(str(document.get("name")), {})
             if "bootstrap" in document:
@@ -142,7 +142,7 @@ class PatroniEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """A running cluster does not read ``bootstrap.dcs`` again."""
         dynamic = dynamic_settings(change)
-        own = {path for source in sources for path in _overridden(source.yaml().data, dynamic)}
+        own = {path for source in sources for path in _overridden(source.yaml([]).data, dynamic)}
         commands = edit_config(change, {path: value for path, value in dynamic.items() if path not in own})
         steps = [
             f"Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: {line}"
@@ -175,7 +175,7 @@ class ShowConfigEditor(ConfigEditor):
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Set the keys at the top."""
         settings = dynamic_settings(change)
-        yield {one.file: with_values(one.text, placed(one.yaml().data, (), settings)) for one in sources}
+        yield {one.file: with_values(one.text, placed(one.yaml([]).data, (), settings)) for one in sources}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """The file is only a copy."""

@@ -18,6 +18,7 @@ from pydantic import JsonValue, TypeAdapter
 from outlast.config.document import Document, Place, dotted, kind_of
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.plugins.postgres.importers._harmless import is_password
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.postgres import why_no_user
 from outlast.plugins.postgres.importers.walk import Walk
@@ -178,7 +179,7 @@ def is_ini(source: Source) -> bool:
 
 def file_variables(source: Source) -> Variables:
     """Return the top-level entries of a YAML file."""
-    document = source.yaml()
+    document = source.yaml([])  # Ansible accepts duplicate keys
     lines = {path: place.line for path, place in document.places.items()}
     return Variable(dict(document.data), At(source.file, None, ""), lines).mapping()
 
@@ -244,7 +245,11 @@ class Settings:
                 )
             elif name not in self._used:
                 secret = "the lab generates its own passwords and keys"
-                self.draft.leave_out(variable.at, secret if is_secret(name) else why)
+                self.draft.leave_out(
+                    variable.at,
+                    secret if is_secret(name) else why,
+                    harmless=is_password(name) or name.startswith("ansible_"),
+                )
 
 
 class RenderedWalk(Walk):
@@ -288,7 +293,9 @@ def take_application(settings: Settings, databases: tuple[str, str], users: tupl
                 draft.take(entry.at, (key,), name)
             else:
                 draft.leave_out(
-                    entry.at, f"a lab supports only one application {key}, and another one was imported"
+                    entry.at,
+                    f"a lab supports only one application {key}, and another one was imported",
+                    harmless=True,
                 )
 
 

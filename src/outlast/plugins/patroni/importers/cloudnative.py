@@ -89,12 +89,15 @@ def take_pooler(walk: Walk, *path: str | int) -> None:
 
 def _stand_in(draft: Draft, at: At) -> None:
     draft.claim("patroni", 9, at)
+    if draft.options.system is None:
+        draft.default(("production_manager",), "CloudNativePG", "the manifest's kind")
     draft.assume(Fact.MANAGER, "Patroni is used in place of CloudNativePG", at)
     draft.unknown(Fact.TIMING, "CloudNativePG has no equivalent settings, so the lab uses Patroni's defaults")
     draft.warn(
         at,
         "CloudNativePG does not use Patroni. The lab uses your nodes and PostgreSQL settings with Patroni's "
-        "failover and fencing, so it does not test the operator",
+        "failover and fencing, so it does not test the operator. To test it, run outlast attach "
+        "k8s://NAMESPACE/NAME",
     )
     draft.default(("sync",), "off", _DEFAULT)
     draft.default(("patroni", "maximum_lag_on_failover"), _ANY_LAG_BYTES, _DEFAULT)

@@ -20,6 +20,7 @@ from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
 from outlast.plugins.compose.importer.shell import embedded, runs
 from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.patroni.importers._etcd import option_name, options_in, take_etcd_options
 from outlast.plugins.patroni.importers.patroni import read_patroni
 from outlast.plugins.postgres.importers.draft import (
     Draft,
@@ -31,6 +32,7 @@ from outlast.plugins.postgres.importers.draft import (
 )
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import note_unfilled_version
+from outlast.plugins.postgres.importers.walk import last_key_wins
 
 _PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
 _NODE_VARIABLE: Final = re.compile(
@@ -187,7 +189,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
         elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
             lines[number] = ""  # the node has its name, and a variable overrides the scope
     try:
-        document = replace(source, text="\n".join(lines)).yaml()
+        document = last_key_wins(replace(source, text="\n".join(lines)), draft)
     except ConfigError:
         if is_template:
             return False
@@ -219,6 +221,18 @@ def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[st
             draft.unknown(Fact.SYNC, "filled in at run time", at)
         elif re.search("ttl|loop_wait|retry_timeout", line):
             draft.unknown(Fact.TIMING, "filled in at run time", at)
+    else:
+        is_identity = at.key in (
+            "name",
+            "scope",
+            "listen",
+            "connect_address",
+            "data_dir",
+            "username",
+            "password",
+        )
+        key = at.key if at.key.isidentifier() else "this line"
+        draft.leave_out(replace(at, key=key), "the value is substituted at run time", harmless=is_identity)
 
 
 def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None:
@@ -264,8 +278,17 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
         for key, value in cluster.primary.env.items()
         if value and (match := _STORE_VARIABLE.fullmatch(key))
     ]
+    for container in cluster.nodes:
+        with draft.copy_of("DCS variables", container.at):
+            for key, value in container.env.items():
+                if _STORE_VARIABLE.fullmatch(key) and "RAFT" not in key:
+                    draft.expect_same(value.at, ("dcs", key), str(sorted(words_of(value.strip("[]")))))
+                    if container is not cluster.primary:
+                        draft.accept(value.at, "the members of the DCS")
     for store, value in stated:
-        if not store.startswith("etcd"):
+        if store == "etcd":
+            draft.change(value.at, "in the lab, Patroni uses the etcd v3 API (etcd3)")
+        elif store != "etcd3":
             draft.warn(value.at, f"the lab uses etcd instead of {store}, so {store} is not tested")
         hosts = [host_and_port(host, 2379) for host in words_of(value.strip("[]"))]
         if store == "raft" and (own := cluster.primary.variable("PATRONI_RAFT_SELF_ADDR")):
@@ -283,6 +306,9 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
     if members and (
         len(named) >= len(draft.dcs) or sum(member.copies for member in members) >= len(draft.dcs)
     ):
+        if 0 < len(draft.dcs) < len(members):
+            yours = f"Patroni lists only {len(draft.dcs)} of the {len(members)} DCS members"
+            draft.differ(next(iter(draft.dcs.values())), yours, "the lab's nodes list all of them")
         draft.dcs = {}
         for member in members:
             host = next(filter(is_address, sorted(member.hosts)), member.name)
@@ -290,6 +316,15 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
                 f"{host}{f'-{copy}' if copy else ''}:2379": member.at for copy in range(member.copies)
             }
             draft.accept(member.at, "an etcd member")
+    for member in members if kind == "etcd" else ():
+        options = {
+            option_name(key): (str(value), value.at)
+            for key, value in member.env.items()
+            if key[:5] == "ETCD_"
+        }
+        take_etcd_options(
+            draft, options | {k: v for part in member.command for k, v in options_in(part)}, member.at
+        )
     if not members and len(draft.dcs) <= 1:
         _take_colocated_store(draft, cluster)
     if kind not in (None, "etcd") and not stated:

@@ -12,6 +12,7 @@ from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
 from outlast.config.importers.base import At, shown
+from outlast.plugins.etcd.section import ELECTION, OPTIONS
 from outlast.plugins.patroni.importers.servers import (
     hand_set_sync,
     is_template,
@@ -53,7 +54,11 @@ def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
     """Take the settings that Patroni keeps in the DCS. local: the ``postgresql`` section of the same node's file."""
     draft, live = walk.draft, live_config(walk.draft)
     if live is not None and live.file != walk.at().file:
-        walk.rest(f"used only to initialize the DCS; the live configuration comes from {live.file}", *path)
+        walk.rest(
+            f"used only to initialize the DCS; the live configuration comes from {live.file}",
+            *path,
+            harmless=".*",
+        )
         return
     settings = walk.mapping(*path)
     timing(walk, settings, *path)
@@ -61,7 +66,7 @@ def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
     for key in settings:
         at = walk.at(*path, key)
         if _FORMER.get(key) in settings:
-            walk.leave_out(f"Patroni uses {_FORMER[key]} instead", *path, key)
+            walk.leave_out(f"Patroni uses {_FORMER[key]} instead", *path, key, harmless=True)
         elif key in (*_NUMBERS, *_FORMER, *_SWITCHES, "ignore_slots"):
             _setting(draft, at, key, walk.get(*path, key))
         elif key in _SLOTS:
@@ -78,6 +83,8 @@ def defaults(draft: Draft) -> None:
     draft.default(("sync",), "off", "Patroni's default")
     draft.default(("profile",), "default", "Patroni's default")
     draft.default(("patroni", "postgresql", "use_pg_rewind"), False, "Patroni's default")
+    if draft.system == "patroni":
+        draft.default(("etcd", ELECTION), int(OPTIONS[ELECTION][0]), "etcd's default")
 
 
 def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
@@ -90,7 +97,9 @@ def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
         draft.take(at, ("patroni", key), value or [])
     elif (number := parse_int(value, "s" if key == "member_slots_ttl" else None)) is None:
         draft.warn(
-            at, f"Patroni accepts only a plain number here, so it ignores {shown(value)} and uses its default"
+            at,
+            f"Patroni accepts only a plain number here, so it ignores {shown(value)} and uses its default",
+            harmless=True,
         )
     else:
         draft.take(
@@ -98,6 +107,7 @@ def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
             ("patroni", name),
             number,
             why="" if name == key else f"{key} is the former name of this setting",
+            harmless=True,
         )
 
 
@@ -113,7 +123,9 @@ def _sync(walk: Walk, *path: str) -> None:
                 f"{shown(value)} is an unfilled template; replace it with a value, or add --set sync=MODE",
             )
         elif key != "synchronous_node_count" and parse_bool(value) is None and not _is_quorum(key, value):
-            draft.warn(at, f"Patroni does not recognize the value {shown(value)} and treats it as off")
+            draft.warn(
+                at, f"Patroni does not recognize the value {shown(value)} and treats it as off", harmless=True
+            )
     mode = stated.get("synchronous_mode")
     is_quorum = _is_quorum("synchronous_mode", mode)
     is_on = is_quorum or bool(parse_bool(mode))
@@ -137,7 +149,7 @@ def _sync(walk: Walk, *path: str) -> None:
         if key in stated and is_on:
             draft.accept(walk.at(*path, key), "included in the sync setting")
         elif key in stated:
-            draft.leave_out(walk.at(*path, key), "has no effect without synchronous_mode")
+            draft.leave_out(walk.at(*path, key), "has no effect without synchronous_mode", harmless=True)
 
 
 def _is_quorum(key: str, value: JsonValue) -> bool:
@@ -167,7 +179,9 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
         changes = " and ".join(
             f"{key} from {asked[key]} to {runs[key]}" for key in asked if runs[key] != asked[key]
         )
-        draft.warn(first, f"Patroni changes {changes}, because {rule.replace('Patroni', 'it')}")
+        draft.warn(
+            first, f"Patroni changes {changes}, because {rule.replace('Patroni', 'it')}", harmless=True
+        )
     for key in DEFAULT_TIMING:
         at, why = (
             stated.get(key, first),
@@ -175,9 +189,9 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
         )
         if runs == DEFAULT_TIMING and not conflicts:
             if key in stated:
-                draft.take(at, ("profile",), "default", why=why)
+                draft.take(at, ("profile",), "default", why=why, harmless=True)
         elif key in stated or why or conflicts:
-            draft.take(at, ("patroni", key), runs[key], why=why)
+            draft.take(at, ("patroni", key), runs[key], why=why, harmless=True)
 
 
 def _spell_out_earlier_timing(draft: Draft, runs: Mapping[str, int]) -> bool:
@@ -201,13 +215,15 @@ def _slots(walk: Walk, *path: str) -> None:
             walk.draft.leave_out(at, "this logical slot belongs to a database that does not exist in the lab")
         else:
             walk.draft.take(at, ("patroni", "slots", name), {"type": "physical"})
+            if slot and slot != {"type": "physical"}:
+                walk.draft.change(at, "the lab creates a physical slot without further options")
 
 
 def _standby_cluster(draft: Draft, at: At, value: JsonValue) -> None:
     if isinstance(value, dict) and any(value.get(key) for key in ("host", "port", "restore_command")):
         warn_standby_cluster(draft, at)
     else:
-        draft.leave_out(at, "no upstream cluster is specified")
+        draft.leave_out(at, "no upstream cluster is specified", harmless=True)
 
 
 def warn_standby_cluster(draft: Draft, at: At) -> None:

@@ -179,6 +179,7 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
                 "set backup=on to add a WAL archive to the lab"
                 if is_archive
                 else "this host is not in any of the cluster's groups",
+                harmless=not is_archive,
             )
     return {name: variable for name, variable in variables.items() if name not in _HOST_VARIABLES}
 

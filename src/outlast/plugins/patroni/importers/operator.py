@@ -17,6 +17,7 @@ from outlast.plugins.patroni.importers import cloudnative
 from outlast.plugins.patroni.importers.dynamic import dynamic
 from outlast.plugins.patroni.importers.patroni import initdb
 from outlast.plugins.patroni.importers.servers import hba, shared_section
+from outlast.plugins.postgres.importers._harmless import KUBERNETES_HARMLESS
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.kubernetes import (
@@ -72,6 +73,7 @@ class OperatorImporter:
                 draft.leave_out(
                     resource.at,
                     "belongs to a different cluster" if _is_cluster(resource) else KUBERNETES_ONLY,
+                    harmless=_is_cluster(resource),
                 )
 
 
@@ -108,7 +110,7 @@ def _took_pooler(resource: Resource, cluster: Resource | None, draft: Draft) -> 
         return False
     walk = Walk(resource.document, draft, resource.file)
     cloudnative.take_pooler(walk, "spec", "pgbouncer")
-    walk.rest(KUBERNETES_ONLY, "spec")
+    walk.rest(KUBERNETES_ONLY, "spec", harmless=KUBERNETES_HARMLESS)
     return True
 
 
@@ -124,7 +126,7 @@ def _take_cluster(resource: Resource, draft: Draft) -> None:
     else:
         take_operator(draft, walk.at("kind"))
         (_crunchy if kind in _CRUNCHY else _zalando)(walk, name)
-    walk.rest(KUBERNETES_ONLY)
+    walk.rest(KUBERNETES_ONLY, harmless=KUBERNETES_HARMLESS)
 
 
 def take_operator(draft: Draft, at: At) -> None:
@@ -152,9 +154,15 @@ def _as_zalando_runs_it(resource: Resource, draft: Draft) -> Document:
     walk, path, dropped = Walk(resource.document, draft, resource.file), ("spec", "patroni"), []
     for key, value in walk.mapping(*path).items():
         if key not in _ZALANDO_KEYS:
-            draft.warn(walk.at(*path, key), "the operator does not support this setting, so it is ignored")
+            draft.warn(
+                walk.at(*path, key),
+                "the operator does not support this setting, so it is ignored",
+                harmless=True,
+            )
         if key not in _ZALANDO_KEYS or (value == 0 and value is not False):
-            draft.leave_out(walk.at(*path, key), "the operator does not pass this setting to Patroni")
+            draft.leave_out(
+                walk.at(*path, key), "the operator does not pass this setting to Patroni", harmless=True
+            )
             dropped.append(key)
     return _without(resource.document, path, dropped)
 
@@ -178,7 +186,7 @@ def _zalando(walk: Walk, name: str) -> None:
         walk.get("spec", "databases", database)
         draft.take(walk.at("spec", "databases", database), ("database",), database)
         take_owner(draft, walk.at("spec", "databases", database), str(owner))
-    walk.rest("a lab has only one application database", "spec", "databases")
+    walk.rest("a lab has only one application database", "spec", "databases", harmless=".*")
     for user in walk.mapping("spec", "users"):
         walk.get("spec", "users", user)
         take_owner(draft, walk.at("spec", "users", user), user)
@@ -206,6 +214,7 @@ def as_crunchy_runs_it(resource: Resource, draft: Draft, root: tuple[str, ...] =
             draft.warn(
                 walk.at(*section, key),
                 f"the operator overrides this setting with {own_key} ({own or default})",
+                harmless=True,
             )
         if own or given is not None:
             place = document.place((*root, "patroni", own_key) if own else (*section, key))

@@ -13,7 +13,8 @@ from pydantic import JsonValue
 
 from outlast.config.document import Document
 from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.config.importers.base import At, Source, shown
+from outlast.config.importers.base import Action, At, Source, shown
+from outlast.plugins.patroni.importers._wiring import check_wiring
 from outlast.plugins.patroni.importers.dynamic import KEYS, defaults
 from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
 from outlast.plugins.patroni.importers.dynamic import timing as timing
@@ -31,13 +32,16 @@ from outlast.plugins.postgres.importers.postgres import (
     why_no_user,
 )
 from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import Walk, switch
+from outlast.plugins.postgres.importers.walk import Walk, last_key_wins, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _NUMBER: Final = r"(9\.[0-6]|[12]\d(?:\.\d{1,2})?)"
 _PATH_VERSION: Final = re.compile(
     rf"(?:postgres(?:ql)?|pgsql|pgpro|\b(?:pg|std|ent|1c))[-/_@]?{_NUMBER}(?!\d)|/{_NUMBER}/(?:bin|main|data)\b",
     re.IGNORECASE,
+)
+_HARMLESS_INITDB: Final = re.compile(
+    r"encoding|E|(no-|icu-|builtin-)?locale(-provider)?|lc-\w+|auth(-host|-local)?"
 )
 
 
@@ -56,7 +60,7 @@ class PatroniImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take one node, and what it says of the cluster."""
-        document = source.yaml()
+        document = last_key_wins(source, draft)
         if is_dynamic_config(document.data):
             read_live_config(document, source.file, draft)
         elif _is_selected(Walk(document, draft, source.file)):
@@ -72,20 +76,31 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
     walk = Walk(document, draft, file)
     draft.claim("patroni", 9, walk.at())
     scope(walk)
+    is_complete = node is None
     node = node or _node(walk)
-    store(walk, node)
-    dynamic(walk, "bootstrap", "dcs", local=walk.mapping("postgresql"))
-    _citus(walk)
-    _misplaced(walk)
-    _server(walk)
-    _bootstrap(walk)
+    # Whichever node starts first seeds the DCS, so all files that have this section must agree.
+    with draft.copy_of("bootstrap" if walk.get_unseen("bootstrap") else "no bootstrap", walk.at()):
+        dynamic(walk, "bootstrap", "dcs", local=walk.mapping("postgresql"))
+        _bootstrap(walk)
+    with draft.copy_of("patroni.yml", walk.at()):
+        store(walk, node)
+        _citus(walk)
+        _misplaced(walk)
+        _server(walk)
+        watchdog(walk)
+        check_wiring(walk, node, is_complete=is_complete)
     for name in walk.mapping("tags"):
         take_tag(draft, node, walk.at("tags", name), name, walk.get("tags", name))
-    walk.leave_out("the lab configures logging itself; view the logs with outlast logs", "log")
-    for section in ("ctl", "restapi"):
-        walk.leave_out("in the lab, Patroni listens on port 8008 and uses a generated password", section)
-    watchdog(walk)
-    walk.rest("this Patroni setting is not used in the lab")
+    walk.leave_out("the lab configures logging itself; view the logs with outlast logs", "log", harmless=True)
+    api = "in the lab, Patroni listens on port 8008 without TLS, and uses a generated password"
+    walk.leave_out(api, "ctl", harmless=True)
+    walk.rest(
+        api, "restapi", harmless=r"listen|connect_address|auth|authentication\..*|https?_extra_headers\..*"
+    )
+    walk.rest(
+        "this Patroni setting is not used in the lab",
+        harmless=r"name|scope|postgresql\.(listen|connect_address)",
+    )
     _defaults(walk)
 
 
@@ -122,7 +137,7 @@ def _is_selected(walk: Walk) -> bool:
         is_wanted = draft.options.cluster in (name, cluster_name(name))
         draft.selected |= is_wanted
         if not is_wanted:
-            draft.leave_out(at, f"this file belongs to a different cluster, {shown(name)}")
+            draft.leave_out(at, f"this file belongs to a different cluster, {shown(name)}", harmless=True)
         return is_wanted
     earlier, first = draft.settings.get(("name",), (None, at))
     if first.key == "scope" and earlier not in (None, cluster_name(name)):
@@ -139,13 +154,14 @@ def scope(walk: Walk) -> None:
             ("name",),
             clean,
             why="" if clean == name else "a lab name can contain only letters, digits, - and _",
+            harmless=True,
         )
     else:
         why = (
             "a lab name must contain ASCII letters or digits" if name else "the value is an unfilled template"
         )
-        walk.leave_out(why, "scope")
-    walk.leave_out("not needed, because the lab's etcd serves only one cluster", "namespace")
+        walk.leave_out(why, "scope", harmless=True)
+    walk.leave_out("not needed, because the lab's etcd serves only one cluster", "namespace", harmless=True)
 
 
 def _node(walk: Walk) -> DraftNode:
@@ -154,22 +170,29 @@ def _node(walk: Walk) -> DraftNode:
     host, port = host_and_port(
         walk.text("postgresql", "connect_address") or walk.text("postgresql", "listen"), 5432
     )
-    host = "" if "{" in host or "$" in host or "," in host else host
+    host = "" if "{" in host or "$" in host else host.partition(",")[0]
     path = next(
         (key for key in (("name",), ("postgresql", "connect_address"), ("scope",)) if walk.get_unseen(*key)),
         (),
     )
-    node = walk.draft.node(name, host, port, walk.at(*path))
+    node = walk.draft.own_node(name, host, port, walk.at(*path))
     if name:
         walk.draft.accept(walk.at("name"), f"the node {node.name}")
     if walk.get("postgresql", "connect_address") is not None:
-        say = walk.draft.accept if node.address and port == 5432 else walk.draft.change
+        action = Action.TAKEN if node.address and port == 5432 else Action.CHANGED
         at = "" if node.address else "; the lab assigns its address"
-        say(
+        walk.draft.note(
             walk.at("postgresql", "connect_address"),
+            action,
             f"{node.name} listens on port 5432 on a separate host{at}",
+            harmless=True,
         )
-    walk.leave_out("in the lab, each server listens on port 5432 on a separate host", "postgresql", "listen")
+    walk.leave_out(
+        "in the lab, each server listens on port 5432 on a separate host",
+        "postgresql",
+        "listen",
+        harmless=True,
+    )
     return node
 
 
@@ -204,13 +227,16 @@ def _misplaced(walk: Walk) -> None:
         section = walk.get_unseen(*path)
         ignored = [key for key in section if key in KEYS] if isinstance(section, dict) else []
         for key in ignored:
-            walk.leave_out("Patroni reads this setting only directly under bootstrap.dcs", *path, key)
+            walk.leave_out(
+                "Patroni reads this setting only directly under bootstrap.dcs", *path, key, harmless=True
+            )
         if ignored:
             names = ", ".join(ignored)
             walk.draft.warn(
                 walk.at(*path, ignored[0]),
                 f"Patroni ignores {names} in this section, and so does the lab; move the configuration to "
                 "bootstrap.dcs",
+                harmless=True,
             )
     for path in (
         ("bootstrap", "postgresql"),
@@ -218,25 +244,31 @@ def _misplaced(walk: Walk) -> None:
         ("bootstrap", "dcs", "parameters"),
     ):
         if walk.get(*path):
-            walk.draft.leave_out(walk.at(*path), "Patroni does not read this setting here")
-            walk.draft.warn(walk.at(*path), "Patroni ignores this section here, and so does the lab")
+            walk.draft.leave_out(walk.at(*path), "Patroni does not read this setting here", harmless=True)
+            walk.draft.warn(
+                walk.at(*path), "Patroni ignores this section here, and so does the lab", harmless=True
+            )
 
 
 def _bootstrap(walk: Walk) -> None:
     initdb(walk, "bootstrap", "initdb")
     shared = None if live_config(walk.draft) else walk.get_unseen("bootstrap", "dcs", "postgresql", "pg_hba")
     if shared or walk.get_unseen("postgresql", "pg_hba"):
-        walk.leave_out("Patroni uses postgresql.pg_hba instead", "bootstrap", "pg_hba")
+        walk.leave_out("Patroni uses postgresql.pg_hba instead", "bootstrap", "pg_hba", harmless=True)
     else:
         hba(walk, "bootstrap", "pg_hba")
     for name in walk.mapping("bootstrap", "users"):
         at = walk.at("bootstrap", "users", name)
         walk.get("bootstrap", "users", name)
         if reason := why_no_user(walk.draft, name):
-            walk.draft.leave_out(at, reason)
+            walk.draft.leave_out(at, reason, harmless=True)
         else:
             walk.draft.take(
-                at, ("user",), name, why="created with a generated password and application privileges"
+                at,
+                ("user",),
+                name,
+                why="created with a generated password and application privileges",
+                harmless=True,
             )
     for key in ("post_bootstrap", "post_init"):
         walk.leave_out(
@@ -251,7 +283,9 @@ def _bootstrap(walk: Walk) -> None:
             "method",
         )
         if isinstance(method, str):
-            walk.leave_out("belongs to a bootstrap method that the lab does not use", "bootstrap", method)
+            walk.leave_out(
+                "belongs to a bootstrap method that the lab does not use", "bootstrap", method, harmless=True
+            )
 
 
 def initdb(walk: Walk, *path: str) -> None:
@@ -275,6 +309,7 @@ def initdb(walk: Walk, *path: str) -> None:
             walk.draft.leave_out(
                 at,
                 f"the initdb option {shown(key)} is ignored because the lab runs initdb with its own options",
+                harmless=_HARMLESS_INITDB.fullmatch(key) is not None,
             )
 
 
@@ -284,7 +319,9 @@ def _server(walk: Walk) -> None:
         path = ("postgresql", "authentication", role)
         name = walk.text(*path, "username")
         if name and name != ours:
-            walk.draft.change(walk.at(*path, "username"), f"the lab uses the role {ours} instead")
+            walk.draft.change(
+                walk.at(*path, "username"), f"the lab uses the role {ours} instead", harmless=True
+            )
         elif name:
             walk.draft.accept(walk.at(*path, "username"), "the lab uses the same role name")
     local_section(walk)
@@ -297,7 +334,7 @@ def _version_from_paths(walk: Walk) -> None:
             version(walk, walk.text(*path), *path)
             return
         note_unfilled_version(walk.draft, str(walk.get_unseen(*path)), walk.at(*path))
-    walk.leave_out("the path does not contain a version number", "postgresql", "bin_dir")
+    walk.leave_out("the path does not contain a version number", "postgresql", "bin_dir", harmless=True)
     for key in ("data_dir", "config_dir"):
         if match := _PATH_VERSION.search(str(walk.get_unseen("postgresql", key))):
             number = match[1] or match[2]
@@ -320,7 +357,11 @@ def version(walk: Walk, text: str, *path: str) -> None:
 def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue) -> None:
     """Give a node a tag, with the meaning that Patroni gives its value."""
     if isinstance(value, dict | list) or value is None or value == "":
-        draft.leave_out(at, "a tag must have a single value")
+        draft.leave_out(
+            at,
+            "a tag must have a single value",
+            harmless=not value or name not in (*SWITCH_TAGS, *PRIORITY_TAGS),
+        )
         return
     if is_template(value):
         draft.leave_out(at, "the value is an unfilled template")
@@ -332,7 +373,9 @@ def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue)
         draft.warn(at, f"{node.name} uses streaming replication in the lab, although it is tagged nostream")
         return
     if name in SWITCH_TAGS and name != "nostream" and str(value).lower() == "false" and value is not False:
-        draft.warn(at, f"Patroni treats the quoted string {value!r} as true, and so does the lab")
+        draft.warn(
+            at, f"Patroni treats the quoted string {value!r} as true, and so does the lab", harmless=True
+        )
         value = True
     elif name in SWITCH_TAGS:
         value = name != "nostream" and bool(switch(value))
@@ -353,12 +396,17 @@ def watchdog(walk: Walk) -> None:
             walk.draft.warn(
                 at,
                 "the lab enables the watchdog; if Patroni cannot open the watchdog device on your hosts, add --set "
-                "watchdog=off",
+                "watchdog=off, and otherwise --set watchdog=on",
+                harmless=walk.draft.is_set("watchdog"),
             )
         path = ("watchdog", "safety_margin")
         if _guards(mode) and (margin := parse_int(walk.get(*path))) not in (None, WATCHDOG_MARGIN_S):
             walk.draft.take(walk.at(*path), ("patroni", *path), margin)
-    walk.rest("the lab provides its own watchdog device", "watchdog")
+    is_usual = re.fullmatch(r"/dev/watchdog\d*", str(walk.get_unseen("watchdog", "device")))
+    harmless = (
+        ".*" if not _guards(walk.get_unseen("watchdog", "mode") or "off") else "device" if is_usual else ""
+    )
+    walk.rest("the lab provides its own watchdog device", "watchdog", harmless=harmless)
 
 
 def take_watchdog(draft: Draft, at: At, mode: JsonValue) -> None:
@@ -372,7 +420,11 @@ def take_watchdog(draft: Draft, at: At, mode: JsonValue) -> None:
         draft.warn(at, f"{shown(mode)} is an unfilled template; add --set watchdog=on or --set watchdog=off")
     else:
         if not _guards(mode) and switch(mode) is not False:
-            draft.warn(at, f"Patroni does not recognize the mode {shown(mode)} and disables the watchdog")
+            draft.warn(
+                at,
+                f"Patroni does not recognize the mode {shown(mode)} and disables the watchdog",
+                harmless=True,
+            )
         draft.take(at, ("watchdog",), _guards(mode), why=why)
 
 

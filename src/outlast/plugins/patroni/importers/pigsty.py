@@ -110,7 +110,9 @@ def _selected_hosts(inventory: Inventory, draft: Draft, file: str) -> dict[str, 
             draft.claim("patroni", 8, at)
             draft.take(at, ("name",), cluster_name(name))
         else:
-            draft.leave_out(at, f"belongs to a different cluster; import it with --cluster {shown(name)}")
+            draft.leave_out(
+                at, f"belongs to a different cluster; import it with --cluster {shown(name)}", harmless=True
+            )
     return clusters[chosen]
 
 
@@ -190,6 +192,7 @@ def _plan(settings: Settings, release: int) -> list[JsonValue]:
             rto.at,
             f"Pigsty {release} has no RTO plan named {shown(name)} and falls back to the norm plan, as does the "
             "lab",
+            harmless=True,
         )
         name = "norm"
     if name not in plans:

@@ -15,6 +15,7 @@ from pydantic import JsonValue
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, shown
 from outlast.plugins.patroni.umask import kept_umask
+from outlast.plugins.postgres.importers.conf_file import included, read_conf
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters
@@ -37,7 +38,7 @@ _POSTGRESQL: Final[Mapping[str, str]] = {
     "basebackup": "the lab uses its own options to create standbys",
     "recovery_conf": "Patroni configures recovery itself; set backup=on to add a WAL archive",
     **dict.fromkeys(
-        ("data_dir", "config_dir", "pgpass", "custom_conf", "krbsrvname", "bin_name", "proxy_address"),
+        ("data_dir", "config_dir", "pgpass", "krbsrvname", "bin_name", "proxy_address"),
         _OWN_PLACE,
     ),
     **dict.fromkeys(
@@ -66,7 +67,7 @@ def shared_section(walk: Walk, *path: str, local: Mapped | None = None) -> None:
     _options(walk, path, Precedence.FILE)
     _parameters(walk, (*path, "parameters"), Precedence.FILE, overridden)
     if local.get("pg_hba"):
-        walk.leave_out(_OVERRIDDEN, *path, "pg_hba")
+        walk.leave_out(_OVERRIDDEN, *path, "pg_hba", harmless=True)
     else:
         hba(walk, *path, "pg_hba")
 
@@ -79,7 +80,7 @@ def local_section(walk: Walk) -> None:
     if walk.get_unseen("postgresql", "pg_hba") and live_config(walk.draft):
         _, at = walk.draft.settings.get(("postgresql", "pg_hba"), (None, None))
         if at is not None and _is_from_dcs(walk.draft, at):
-            walk.draft.retract(("postgresql", "pg_hba"), _OVERRIDDEN)
+            walk.draft.retract(("postgresql", "pg_hba"), _OVERRIDDEN, harmless=True)
     hba(walk, "postgresql", "pg_hba")
 
 
@@ -111,8 +112,10 @@ def _options(walk: Walk, path: Path, precedence: int) -> None:
     draft = walk.draft
     for key, value in walk.mapping(*path).items():
         at, to = walk.at(*path, key), ("patroni", "postgresql", key)
-        if key in _POSTGRESQL:
-            walk.leave_out(_POSTGRESQL[key], *path, key)
+        if key == "custom_conf" and value:
+            _custom_conf(draft, at, walk.text(*path, key))
+        elif key in _POSTGRESQL:
+            walk.leave_out(_POSTGRESQL[key], *path, key, harmless=_is_harmless(key, value))
             if key in ("pre_promote", "before_stop") and value:
                 draft.warn(
                     at,
@@ -123,13 +126,51 @@ def _options(walk: Walk, path: Path, precedence: int) -> None:
         elif key not in (*_SWITCHES, "pg_ctl_timeout") or walk.get(*path, key) is None:
             continue
         elif key == "use_slots" and precedence == Precedence.OVERRIDE:
-            draft.leave_out(at, "Patroni reads this setting only from the DCS")
+            draft.leave_out(at, "Patroni reads this setting only from the DCS", harmless=True)
         elif is_template(value):
             draft.warn(
                 at, f"{shown(value)} is an unfilled template; add --set patroni.postgresql.{key}=VALUE"
             )
         else:
             draft.take(at, to, bool(parse_bool(value)) if key in _SWITCHES else value, precedence=precedence)
+
+
+def _is_harmless(key: str, value: JsonValue) -> bool:
+    """Return whether the lab does the same in a failure without one of ``_POSTGRESQL``."""
+    if key.startswith("create_replica_method"):
+        return value == ["basebackup"]
+    if key == "basebackup":  # these only change how long a copy takes
+        options = value if isinstance(value, list) else [value]
+        names = {
+            str(name) for option in options for name in (option if isinstance(option, dict) else [option])
+        }
+        return names <= {"checkpoint", "max-rate", "verbose", "progress"}
+    return key in (
+        "data_dir",
+        "config_dir",
+        "pgpass",
+        "proxy_address",
+        "use_unix_socket",
+        "use_unix_socket_repl",
+    )
+
+
+def _custom_conf(draft: Draft, at: At, target: str) -> None:
+    """Take the file that Patroni includes at the top of postgresql.conf. Its own parameters override that file's."""
+    for source in included(draft, at, target, []):
+        lines = read_conf(source, draft)
+        for name, line in lines.items():
+            if _is_dcs_only(name):
+                draft.leave_out(line.at, "Patroni overrides this parameter", harmless=True)
+            elif name == STANDBY_NAMES:
+                _standby_names(draft, line.at, line.value, is_local=False)
+        kept = {
+            name: line.value
+            for name, line in lines.items()
+            if not _is_dcs_only(name) and name != STANDBY_NAMES
+        }
+        places = {name: line.at for name, line in lines.items()}
+        take_parameters(draft, kept, places.__getitem__, precedence=Precedence.WEAK)
 
 
 def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[str]) -> None:
@@ -139,7 +180,7 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
     for name, value in parameters.items():
         at = walk.at(*path, name)
         if name.lower() in overridden:
-            draft.leave_out(at, _OVERRIDDEN)
+            draft.leave_out(at, _OVERRIDDEN, harmless=True)
         elif name.lower() == STANDBY_NAMES:
             _standby_names(draft, at, value, is_local=precedence == Precedence.OVERRIDE)
         elif name in _DURABILITY and is_template(value):
@@ -150,13 +191,18 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
             draft.leave_out(
                 at,
                 "Patroni ignores this parameter in a node's local configuration and reads it only from the DCS",
+                harmless=True,
             )
         elif is_template(value) or rule[1](value):
             kept[name] = value
         else:
-            draft.leave_out(at, f"Patroni rejects {shown(value)} and uses its default, {rule[0]}")
+            draft.leave_out(
+                at, f"Patroni rejects {shown(value)} and uses its default, {rule[0]}", harmless=True
+            )
     if "wal_keep_size" in kept and kept.pop("wal_keep_segments", None) is not None:
-        draft.leave_out(walk.at(*path, "wal_keep_segments"), "Patroni uses wal_keep_size instead")
+        draft.leave_out(
+            walk.at(*path, "wal_keep_segments"), "Patroni uses wal_keep_size instead", harmless=True
+        )
     take_parameters(draft, kept, lambda name: walk.at(*path, name), precedence=precedence)
 
 
@@ -170,7 +216,7 @@ def retract_sync(draft: Draft, why: str) -> None:
     """Remove the synchronous settings that were taken so far."""
     for key in ("sync", "sync_strict", "sync_standbys"):
         if (key,) in draft.settings:
-            draft.retract((key,), why)
+            draft.retract((key,), why, harmless=True)
 
 
 def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) -> None:
@@ -178,7 +224,7 @@ def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) ->
     mode, _ = draft.settings.get(("sync",), ("off", None))
     earlier, names = hand_set_sync(draft), str(value or "").strip()
     if mode != "off" and earlier is None:
-        draft.leave_out(at, "Patroni overrides this parameter when synchronous_mode is on")
+        draft.leave_out(at, "Patroni overrides this parameter when synchronous_mode is on", harmless=True)
         return
     if is_template(value):
         draft.unknown(Fact.SYNC, f"{STANDBY_NAMES} is an unfilled template", at)

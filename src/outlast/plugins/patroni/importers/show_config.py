@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.config.document import Document
 from outlast.config.importers.base import Source
+from outlast.plugins.patroni.importers._wiring import record_rules
 from outlast.plugins.patroni.importers.dynamic import KEYS, defaults, dynamic
 from outlast.plugins.patroni.importers.servers import LIVE_CLAIM, live_config
 from outlast.plugins.postgres.importers.draft import Draft
@@ -61,5 +62,7 @@ def read_live_config(document: Document, file: str, draft: Draft) -> None:
         )
     draft.claim("patroni", LIVE_CLAIM, walk.at())
     dynamic(walk)
+    if walk.get_unseen("postgresql", "pg_hba"):
+        record_rules(walk, ("postgresql", "pg_hba"), None)
     walk.rest("not a Patroni dynamic configuration setting")
     defaults(draft)

@@ -26,7 +26,7 @@ def store(walk: Walk, node: DraftNode | None = None) -> None:
     draft = walk.draft
     kinds = [kind for kind in _MEMBER_KEYS if walk.get_unseen(kind) is not None]
     for other in kinds[1:]:
-        walk.leave_out(f"Patroni uses only one DCS, in this case {kinds[0]}", other)
+        walk.leave_out(f"Patroni uses only one DCS, in this case {kinds[0]}", other, harmless=True)
     if not kinds:
         return
     kind = kinds[0]
@@ -40,9 +40,17 @@ def store(walk: Walk, node: DraftNode | None = None) -> None:
         warn_replaced_store(draft, walk.at(kind), kind)
     if kind.startswith("etcd") and ("proxy" in keys or settings.get("srv")):
         draft.warn(
-            walk.at(kind), "the file does not list the etcd members; set their number with --set dcs=N"
+            walk.at(kind),
+            "the file does not list the etcd members; set their number with --set dcs=N",
+            harmless=draft.is_set("dcs"),
         )
-    walk.rest("not needed for the lab's etcd", kind)
+    for key in ("username", "password"):
+        if key in settings:
+            draft.expect_same(walk.at(kind, key), ("dcs", key), settings[key])
+    usual = "username|hosts?|url" + ("|protocol" if settings.get("protocol") == "http" else "")
+    walk.rest(
+        "the lab's etcd does not use this setting", kind, harmless=usual if kind.startswith("etcd") else ".*"
+    )
 
 
 def warn_replaced_store(draft: Draft, at: At, kind: str) -> None:
@@ -58,8 +66,16 @@ def warn_replaced_store(draft: Draft, at: At, kind: str) -> None:
 def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
     draft, at, words = walk.draft, walk.at(kind, key), list(words_of(walk.get(kind, key)))
     if len(words) == 1 and is_template(words[0]) and key == "hosts":
-        draft.warn(at, "the member list is an unfilled template; set the number of members with --set dcs=N")
+        draft.warn(
+            at,
+            "the member list is an unfilled template; set the number of members with --set dcs=N",
+            harmless=draft.is_set("dcs"),
+        )
         return
+    if kind != "raft":
+        draft.expect_same(at, ("dcs",), str(sorted(host_and_port(word, 2379) for word in words)))
+    if any(word.startswith("https:") for word in words):
+        draft.differ(at, "Patroni connects to the DCS over TLS", "the lab does not use your certificates")
     has_own_host = node is not None and not any(host.startswith("localhost:") for host in node.hosts)
     for word in words:
         host, port = host_and_port(word, 2379)

@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from outlast.clusters import lookup
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, read_document
-from outlast.config.importers.base import Source
-from outlast.config.importers.registry import importer_of
 from outlast.config.loader import FORMATS, PRESETS, load_cluster
 from outlast.errors import ConfigError
+from outlast.plugins.postgres.importers._other_files import find_files
+from outlast.plugins.postgres.importers._other_files import format_of as format_of
 
 if TYPE_CHECKING:
     from outlast.plugins.attached.spec import AttachedSpec
 
 # os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
-# ruff: noqa: PTH110, PTH112, PTH113
-
-_COMPOSE_FILE: Final = re.compile(r"(docker-)?compose\.ya?ml")
+# ruff: noqa: PTH110
 
 
 def _document(argument: str) -> Document | None:
@@ -69,44 +66,7 @@ def is_described(argument: str) -> bool:
     return True
 
 
-def format_of(file: str) -> str | None:
-    """Return the name of the importer that recognises a file, or None."""
-    try:
-        return importer_of(Source.read(file), None).name
-    except ConfigError:
-        return None
-
-
 def expanded(arguments: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the files, with those in each directory in its place, and a warning that lists them. Raises ConfigError.
-
-    A Compose project stands for its whole directory, because it names the files that it uses.
-    """
-    files, warnings = list[str](), []
-    for argument in arguments:
-        if not os.path.isdir(argument):
-            files.append(argument)
-            continue
-        try:
-            inside = sorted(path for path in Path(argument).iterdir() if not path.name.startswith("."))
-        except OSError as error:
-            raise ConfigError(f"cannot read the directory: {error.strerror}", file=argument) from error
-        projects = [path for path in inside if _COMPOSE_FILE.fullmatch(path.name)]
-        found = projects[:1] or [path for path in inside if os.path.isfile(path) and _is_configuration(path)]
-        if not found:
-            raise ConfigError(
-                "the directory contains no configuration file that Outlast recognises",
-                file=argument,
-                hint="specify the files, such as patroni.yml; subdirectories are not searched",
-            )
-        files += map(str, found)
-        warnings.append(f"{argument}: only these files were read: {', '.join(path.name for path in found)}")
-    return files, warnings
-
-
-def _is_configuration(path: Path) -> bool:
-    """A README or a script may quote a configuration, and a backup copy has an old one."""
-    return (
-        path.suffix in ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini")
-        and format_of(str(path)) is not None
-    )
+    """Return the files, with those in each directory in its place, and a warning that lists them."""
+    found = find_files(arguments)
+    return found.read, found.warnings

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from outlast.config._imported import require_own_manager
 from outlast.config.cluster import ClusterSpec
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, Source
@@ -83,7 +84,7 @@ async def read_subject(
                 f"the preset {source} cannot be combined with other sources",
                 hint="specify only the preset, and change its settings with --set",
             )
-    files, warnings = expanded(others)
+    _, warnings = expanded(others)
     live: list[tuple[Importer, Source]] = []
     for source, found in attached.items():
         from outlast.plugins.attached.local_copy import live_readers  # here: it loads psycopg
@@ -91,7 +92,7 @@ async def read_subject(
         live = await live_readers(found, source)
         if source in PRESETS:
             warnings.append(f"using the attached cluster {source}, not the preset with the same name")
-    subject = _imported(files, live, format_, options)
+    subject = _imported(others, live, format_, options)
     return replace(subject, warnings=(*warnings, *subject.warnings), sources=tuple(sources))
 
 
@@ -102,6 +103,7 @@ def _described(source: str, options: ImportOptions) -> AssessedCluster:
     overrides, snapshot = (*stated, *options.settings), FileSnapshot()
     with snapshot.active():
         spec = load_cluster(source, overrides)
+    require_own_manager(spec)
     if options.cluster not in (None, spec.name):
         raise ConfigError(
             f"this source describes a different cluster, {spec.name}", file=source, hint="omit --cluster"
@@ -129,7 +131,8 @@ def _imported(
     snapshot, names = FileSnapshot(), [*(source.file for _, source in live), *files]
     with snapshot.active():
         imported = read(options.settings)
-        editors = _editors(snapshot, dict.fromkeys(files, format_) if format_ else {})
+        editors = _editors(snapshot, dict.fromkeys(expanded(files)[0], format_) if format_ else {})
+    require_own_manager(imported.spec)
     if (manager := imported.fact(Fact.MANAGER)).evidence.basis is Basis.UNKNOWN:
         raise ConfigError(
             f"cannot determine the cluster manager: {manager.evidence.reason}",

@@ -34,7 +34,7 @@ def checked(imported: Imported, files: Sequence[str]) -> Imported:
         text = f"this machine cannot run the cluster yet: {reason}"
     else:
         return imported
-    return replace(imported, warnings=(*imported.warnings, Caveat(None, text)))
+    return replace(imported, warnings=(*imported.warnings, Caveat(None, text, harmless=True)))
 
 
 def cluster_text(imported: Imported, files: Sequence[str]) -> str:

@@ -5,6 +5,7 @@ Source: PostgreSQL manual, "Setting Parameters" and "Managing Configuration File
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -33,7 +34,7 @@ def last_lines(lines: Iterable[Assignment], draft: Draft) -> dict[str, Assignmen
     last: dict[str, Assignment] = {}
     for line in lines:
         if line.name in last:
-            draft.leave_out(last[line.name].at, f"overridden by {line.at.file}:{line.at.line}")
+            draft.leave_out(last[line.name].at, f"overridden by {line.at.file}:{line.at.line}", harmless=True)
         last[line.name] = line
     return last
 
@@ -85,6 +86,7 @@ def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: boo
         return []
     files = sorted(file for file in path.glob("[!.]*.conf") if file.is_file()) if folder else [path]
     seen += files
+    draft.included.update(map(os.path.realpath, files))
     if len(seen) > INCLUDED_MAX:
         raise at.error(
             f"includes more than {INCLUDED_MAX} files", hint="check for a file that includes itself"

@@ -8,6 +8,7 @@ from typing import Final
 from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, shown
+from outlast.plugins.postgres.importers._harmless import is_harmless_key
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, location
 
@@ -85,7 +86,9 @@ def check_settings(draft: Draft, timing: Collection[Path]) -> None:
         text = f"{key} is {shown(other)} here, but {shown(value)} at {location(first)}"
         if path in _DECISIVE or path in timing:
             raise at.error(text, hint=f"choose with --set {key}={shown(value)} or --set {key}={shown(other)}")
-        draft.warn(at, f"{text}; the lab uses {shown(value)} unless you --set {key}")
+        draft.warn(
+            at, f"{text}; the lab uses {shown(value)} unless you --set {key}", harmless=is_harmless_key(path)
+        )
 
 
 def check_nodes(draft: Draft) -> None:
@@ -115,6 +118,8 @@ def check_nodes(draft: Draft) -> None:
 def _drop_template(draft: Draft, node: DraftNode, file: str) -> None:
     """Remove a node without a name or an address: its file is the configuration that all nodes share."""
     draft.nodes.remove(node)
-    draft.change(node.at, f"no node is specified, so these settings apply to the nodes in {file}")
+    draft.change(
+        node.at, f"no node is specified, so these settings apply to the nodes in {file}", harmless=True
+    )
     for other in draft.nodes:
         other.tags = {**node.tags, **other.tags}

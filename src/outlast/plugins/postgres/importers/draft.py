@@ -22,6 +22,12 @@ Messages
     may behave differently in a failure. ``select(clusters)`` picks one of several clusters by ``--cluster``, or fails.
     For any other conflict, raise ``at.error(…, hint=…)`` and name the option that settles it; see ``options``.
 
+Differences
+    Every ``change``, ``leave_out`` and ``warn`` is a decisive difference, which keeps a run from passing. Pass
+    ``harmless=True`` only if the real program ignores the line too, or if it cannot change who is promoted, whether
+    commits survive, whether a node rejoins, or how clients find the primary. ``differ`` records a difference without
+    a line, such as a missing setting. Read a file that each node has inside ``copy_of``, to compare the copies.
+
 Nodes are matched by address and name, so a patroni.yml, a server of haproxy.cfg and a container can be one node.
 """
 

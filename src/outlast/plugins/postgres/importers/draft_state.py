@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -12,6 +13,9 @@ from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, ImportNote, shown
+from outlast.config.overrides import parse_override
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins.postgres.importers._records import FileCopy, HbaRules, NeededLogin
 from outlast.plugins.postgres.importers.evidence import (
     Basis,
     Caveat,
@@ -38,7 +42,10 @@ NOT_A_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+")
 
 @dataclass(slots=True)
 class DraftNode:
-    """A database server. hosts: its names and addresses. ports: where it listens. files: those that describe it."""
+    """A database server. hosts: its names and addresses. ports: where it listens. files: those that describe it.
+
+    endpoint: the host and port that its own file advertises. api_port: that of its manager's REST API.
+    """
 
     name: str
     at: At
@@ -48,6 +55,8 @@ class DraftNode:
     priority: int | None = None
     tags: dict[str, JsonValue] = field(default_factory=dict)
     files: set[str] = field(default_factory=set)
+    endpoint: tuple[str, int | None] | None = None
+    api_port: int | None = None
 
     @property
     def address(self) -> str | None:
@@ -70,6 +79,11 @@ class DraftState:
         selected: Whether a reader found the cluster that ``--cluster`` names.
         added_nodes: How many of the nodes are in no file.
         supplied: The reasons for an unknown fact that no longer hold, because another file was read.
+        differences: Those that no note or warning stands for.
+        copies: For each kind of file that every node has, what each copy states.
+        hba: Each complete set of pg_hba rules.
+        logins: The connections that the cluster's own programs make.
+        included: The real paths of the files that were read because another file names them.
     """
 
     machine: Machine
@@ -92,6 +106,12 @@ class DraftState:
     selected: bool = False
     added_nodes: int = 0
     supplied: set[str] = field(default_factory=set)
+    differences: list[LabDifference] = field(default_factory=list)
+    copies: dict[str, list[FileCopy]] = field(default_factory=dict)
+    hba: list[HbaRules] = field(default_factory=list)
+    logins: list[NeededLogin] = field(default_factory=list)
+    included: set[str] = field(default_factory=set)
+    _copy: FileCopy | None = None
 
     def read(self, fact: Fact, at: At) -> None:
         """Record that a file states a fact."""
@@ -109,9 +129,34 @@ class DraftState:
         """Record that the configuration which ``unknown`` misses for this reason was read, before or after."""
         self.supplied.add(reason)
 
-    def warn(self, at: At | None, text: str) -> None:
+    def warn(self, at: At | None, text: str, *, harmless: bool = False) -> None:
         """Add a warning, which is shown without ``-v`` and written into the cluster file."""
-        self.warnings.append(Caveat(at, text))
+        self.warnings.append(Caveat(at, text, harmless))
+
+    def differ(self, at: At, yours: str, lab: str, *, harmless: bool = False) -> None:
+        """Record what the files amount to, and what the lab does instead."""
+        self.differences.append(
+            LabDifference(file=at.file, line=at.line, yours=yours, lab=lab, decisive=not harmless)
+        )
+
+    def is_set(self, *key: str) -> bool:
+        """Return whether the user sets a key with ``--set``, which settles what the files leave open."""
+        return any(parse_override(text).path == key for text in self.options.settings)
+
+    @contextmanager
+    def copy_of(self, kind: str, at: At) -> Iterator[None]:
+        """Record what the with block takes as one node's copy of a kind of file."""
+        outer, self._copy = self._copy, FileCopy(at)
+        self.copies.setdefault(kind, []).append(self._copy)
+        try:
+            yield
+        finally:
+            self._copy = outer
+
+    def expect_same(self, at: At, key: Path, value: JsonValue) -> None:
+        """Record a value that must be equal in all copies of the current file. It is never printed."""
+        if self._copy is not None:
+            self._copy.values[key] = (value, at)
 
     def default(self, to: Path, value: JsonValue, reason: str) -> None:
         """Set a key unless a file states it. The reason is a phrase, such as "HAProxy's default"."""
@@ -138,17 +183,17 @@ class DraftState:
             f"the file has no cluster named {shown(wanted)}", hint=f"set --cluster to one of: {names}"
         )
 
-    def note(self, at: At, action: Action, text: str) -> None:
+    def note(self, at: At, action: Action, text: str, *, harmless: bool = False) -> None:
         """Add a note on how a line was used."""
-        self.notes.append(ImportNote(at, action, text))
+        self.notes.append(ImportNote(at, action, text, harmless))
 
-    def leave_out(self, at: At, why: str) -> None:
+    def leave_out(self, at: At, why: str, *, harmless: bool = False) -> None:
         """Note that a line is not in the cluster file."""
-        self.note(at, Action.LEFT_OUT, why)
+        self.note(at, Action.LEFT_OUT, why, harmless=harmless)
 
-    def change(self, at: At, text: str) -> None:
+    def change(self, at: At, text: str, *, harmless: bool = False) -> None:
         """Note that a line was changed to fit the lab."""
-        self.note(at, Action.CHANGED, text)
+        self.note(at, Action.CHANGED, text, harmless=harmless)
 
     def accept(self, at: At, text: str) -> None:
         """Note that a line applies in the lab as it is."""
@@ -163,6 +208,7 @@ class DraftState:
         why: str = "",
         *,
         precedence: int = Precedence.FILE,
+        harmless: bool = False,
     ) -> None:
         """Set a key of the cluster file.
 
@@ -173,24 +219,33 @@ class DraftState:
             text: The note's text, instead of ``key: value``.
             why: The reason, if the value differs from the one in the file.
             precedence: The strength of this source by the real program's rules.
+            harmless: Whether the change that ``why`` explains is harmless.
         """
+        self.expect_same(at, to, value)
         key = ".".join(map(str, to))
         before, first = self.settings.get(to, (value, at))
         held = self.precedences.get(to, Precedence.FILE)
         if to not in self.settings or precedence > held:
             if before != value:
-                self.retract(to, f"overridden with {shown(value)} by {at.file}:{at.line}")
+                self.retract(to, f"overridden with {shown(value)} by {at.file}:{at.line}", harmless=True)
             self.settings[to], self.precedences[to] = (value, at), precedence
             self.disputed.pop(to, None)
         elif before != value:
             if precedence == held:
-                self.disputed.setdefault(to, (value, at))
-            self.leave_out(at, f"{key} is already set to {shown(before)} by {first.file}:{first.line}")
+                self.disputed.setdefault(to, (value, at))  # which becomes an error or a warning
+            self.leave_out(
+                at, f"{key} is already set to {shown(before)} by {first.file}:{first.line}", harmless=True
+            )
             return
         words = text or f"{key}: {shown(value)}"
-        self.note(at, Action.CHANGED if why else Action.TAKEN, f"{words}; {why}" if why else words)
+        self.note(
+            at,
+            Action.CHANGED if why else Action.TAKEN,
+            f"{words}; {why}" if why else words,
+            harmless=harmless,
+        )
 
-    def retract(self, to: Path, why: str) -> None:
+    def retract(self, to: Path, why: str, *, harmless: bool = False) -> None:
         """Remove a key that was taken, and turn its notes into "left out"."""
         self.defaults.pop(to, None)
         self.disputed.pop(to, None)
@@ -198,7 +253,9 @@ class DraftState:
             return
         prefix = f"{'.'.join(map(str, to))}:"
         self.notes[:] = [
-            replace(note, action=Action.LEFT_OUT, words=why) if note.words.startswith(prefix) else note
+            replace(note, action=Action.LEFT_OUT, words=why, harmless=harmless)
+            if note.words.startswith(prefix)
+            else note
             for note in self.notes
         ]
 
@@ -221,9 +278,21 @@ class DraftState:
 
     def node(self, name: str, host: str, port: int | None, at: At) -> DraftNode:
         """Return the node with that address or name. Add it if there is none yet."""
-        if host in LOOPBACK and host and port is not None:
-            host = f"localhost:{port}"  # several servers on one machine differ by their ports
-        node = self._find(name, host, port)
+        return self._described(self._find(name, _place(host, port), port), name, host, port, at)
+
+    def own_node(self, name: str, host: str, port: int | None, at: At) -> DraftNode:
+        """Return the node whose own file is being read. Two such files are one node only if they agree on it."""
+        node = self._find(name, _place(host, port), port)
+        if node and node.endpoint and (node.endpoint != (host, port) or (name and name not in node.hosts)):
+            node = None
+        if node is None and any(other.name == name for other in self.nodes):
+            self.differ(at, f"two nodes are named {shown(name)}", "each node in the lab has its own name")
+        node = self._described(node, name, host, port, at)
+        node.endpoint = (host, port)
+        return node
+
+    def _described(self, node: DraftNode | None, name: str, host: str, port: int | None, at: At) -> DraftNode:
+        host = _place(host, port)
         if node is None:
             node = DraftNode(self.free_name(name, at), at)
             self.nodes.append(node)
@@ -238,7 +307,9 @@ class DraftState:
 
     def _find(self, name: str, host: str, port: int | None) -> DraftNode | None:
         if host and host not in LOOPBACK:
-            at_host = [node for node in self.nodes if host in node.hosts]
+            at_host = [
+                node for node in self.nodes if host in (*node.hosts, ":".join(map(str, node.endpoint or ())))
+            ]
             exact = [node for node in at_host if port in node.ports]
             if exact or len(at_host) == 1:
                 return (exact or at_host)[0]
@@ -260,6 +331,7 @@ class DraftState:
                 at,
                 f"the node {shown(name)} is renamed to {clean}, because names may contain only letters, digits, - "
                 "and _",
+                harmless=True,
             )
         return clean
 
@@ -273,6 +345,11 @@ class DraftState:
             clean = f"{clean}-{kind}"
         self.services[clean] = (kind, at)
         return clean
+
+
+def _place(host: str, port: int | None) -> str:
+    """Several servers on one machine's loopback differ by their ports."""
+    return f"localhost:{port}" if host in LOOPBACK and host and port is not None else host
 
 
 def is_address(host: str) -> bool:

@@ -70,10 +70,11 @@ class ImportedFact:
 
 @dataclass(frozen=True, slots=True)
 class Caveat:
-    """A warning: a way in which the lab may behave differently from the user's cluster."""
+    """A warning. It is also a decisive difference, unless it is ``harmless``: the lab does what the user's files do."""
 
     at: At | None
     text: str
+    harmless: bool = False
 
     def __str__(self) -> str:
         return self.text if self.at is None else f"{location(self.at)}: {self.text}"

@@ -10,6 +10,7 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, shown
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, FactEvidence, ImportedFact, Precedence
+from outlast.plugins.postgres.importers.fitting import managers_major
 from outlast.plugins.postgres.importers.options import setting_option
 from outlast.plugins.postgres.section import POSTGRESQL
 
@@ -164,8 +165,11 @@ def _sync_text(spec: ClusterSpec) -> str:
 
 
 def _version_text(draft: Draft, spec: ClusterSpec) -> str:
-    runs = spec.version or draft.machine.major(None)
+    own = None if spec.version else managers_major(draft)
+    runs = spec.version or own or draft.machine.major(None)
     stated = spec.production_version
+    if own and stated is None:
+        return f"the newest installed that has {spec.system} ({own})"
     if stated is None or stated.partition(".")[0] == str(spec.version):
         return str(stated or spec.version or f"the newest installed{f' ({runs})' if runs else ''}")
     return f"{runs or 'the newest installed'}, instead of {stated}"

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
 from dataclasses import replace
 
 from pydantic import JsonValue
 
+from outlast.config.cluster import ClusterSpec
 from outlast.config.importers.base import Action, shown
 from outlast.config.importers.importer import ChecksSettings
 from outlast.config.importers.registry import IMPORTERS
+from outlast.errors import UnavailableError
 from outlast.plugins.postgres.builds.chosen import PRELOADS
 from outlast.plugins.postgres.builds.install import CONTRIB
+from outlast.plugins.postgres.importers._harmless import LIBRARIES, is_harmless_key
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.servers.hba import rule_error
+from outlast.plugins.postgres.system import PostgresSystem
+from outlast.systems.registry import system
 
 
 def fit_to_machine(draft: Draft) -> None:
@@ -30,8 +36,8 @@ def _fit_postgresql(draft: Draft) -> None:
     for setting in PRELOADS:
         value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
         libraries += [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
-    version = draft.settings.get(("version",))
-    major = version[0] if version is not None else None
+    version = draft.settings.get(("version",)) or draft.defaults.get(("version",))
+    major = version[0] if version is not None else managers_major(draft)
     assert major is None or isinstance(major, int)
     wanted = tuple(libraries)
     if major is None and (lacking := draft.machine.lacking(None, wanted)):
@@ -44,7 +50,7 @@ def _fit_postgresql(draft: Draft) -> None:
                 if ("postgresql", "parameters", library) in draft.settings
             )
             why = "this installed version has the required preload libraries"
-            draft.take(at, ("version",), major, why=why)
+            draft.take(at, ("version",), major, why=why, harmless=True)
             draft.assume(Fact.VERSION, why, at)
     for setting in PRELOADS:
         _fit_preload(draft, setting, major)
@@ -58,6 +64,15 @@ def _fit_postgresql(draft: Draft) -> None:
         for name, value in own.items()
     }
     _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, preloads))
+
+
+def managers_major(draft: Draft) -> int | None:
+    """Return the installed PostgreSQL that has the manager's extension, or None if there is none or it needs none."""
+    manager = system(draft.system)
+    if isinstance(manager, PostgresSystem) and manager.needs_extension:
+        with contextlib.suppress(UnavailableError):
+            return manager.postgres(ClusterSpec(system=draft.system)).major
+    return None
 
 
 def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
@@ -76,13 +91,14 @@ def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
     if major is not None and CONTRIB.issuperset(lacking):
         offer += f"; run `outlast install postgresql {major}` to fetch a build that does, then import again"
     why = f"the selected PostgreSQL does not include {', '.join(lacking)}; {offer}"
-    draft.warn(at, f"not preloaded: {why}")
+    harmless = all(map(LIBRARIES.fullmatch, lacking))
+    draft.warn(at, f"not preloaded: {why}", harmless=harmless)
     if kept:
         draft.settings[path] = (",".join(kept), at)
         draft.notes[:] = [note for note in draft.notes if not note.words.startswith(f"{'.'.join(path)}:")]
-        draft.change(at, f"{setting}: {','.join(kept)}; {why}")
+        draft.change(at, f"{setting}: {','.join(kept)}; {why}", harmless=harmless)
     else:
-        draft.retract(path, why)
+        draft.retract(path, why, harmless=harmless)
 
 
 def _fit_hba(draft: Draft) -> None:
@@ -102,7 +118,9 @@ def _fit_hba(draft: Draft) -> None:
             if note.words == f"postgresql.pg_hba: {shown(rule)}" or note.words.startswith(f"{rule};")
         ]
         for index in taken:
-            draft.notes[index] = replace(draft.notes[index], action=Action.LEFT_OUT, words=why)
+            draft.notes[index] = replace(
+                draft.notes[index], action=Action.LEFT_OUT, words=why, harmless=False
+            )
         draft.warn(draft.notes[taken[0]].at if taken else first, f"{why}; the rule is skipped")
     draft.settings[path] = (kept, first)
 
@@ -127,6 +145,9 @@ def _drop_refused(draft: Draft, section: tuple[str, ...], reasons: Mapping[str, 
         draft.warn(
             at,
             f"the installed {section[0]} rejects these settings, so they are skipped: {', '.join(reasons)}",
+            harmless=True,
         )
     for name, reason in reasons.items():
-        draft.retract((*section, name), reason)
+        _, at = draft.settings[*section, name]
+        draft.leave_out(at, reason, harmless=is_harmless_key((*section, name)))
+        draft.retract((*section, name), reason, harmless=is_harmless_key((*section, name)))

@@ -12,6 +12,13 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.postgres.importers._haproxy_routing import (
+    compare_entry,
+    compare_servers,
+    is_harmless_line,
+    is_harmless_option,
+    is_labs_check,
+)
 from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, host_and_port
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.haproxy_file import (
@@ -61,6 +68,9 @@ _LEFT_OUT: Final[Mapping[str, str]] = {
     "maxconn": "the lab uses only the global maxconn limit",
     "bind": "the lab's HAProxy has its own ports for writes, reads and statistics",
 }
+_DCS_PORTS: Final = (2181, 2379, 8500)
+_LAST_WINS: Final = {"mode": 1, "retries": 1, "maxconn": 1, "timeout": 2, "option": 2}
+"""How many words name the setting, for the lines that override earlier ones."""
 _NOT_NODES: Final = {
     "other": "the servers in this backend are not PostgreSQL servers",
     "pooler": "the servers in this backend are poolers or proxies, so they are not imported as nodes",
@@ -98,7 +108,12 @@ class HaproxyImporter:
             for source in sources:
                 if source is main or source not in mains:
                     sections += read_sections(source, sections)
-            self._take(main, sections, draft)
+            with draft.copy_of(self.name, At(main.file, None, "")):
+                self._take(main, sections, draft)
+        for source in sources:
+            for match in re.finditer(r"^[ \t]*\.if\b", source.text, re.MULTILINE):
+                at = At(source.file, source.text.count("\n", 0, match.start()) + 1, ".if")
+                draft.warn(at, "the condition depends on HAProxy's environment, so all branches were read")
 
     def _take(self, source: Source, sections: Sequence[Section], draft: Draft) -> None:
         backends = _backends(draft, source, sections)
@@ -106,12 +121,22 @@ class HaproxyImporter:
         if backends[0].leads_to == "postgresql":
             _take_nodes(draft, backends)
         _claim(draft, backends)
+        if backends[0].role == WRITE:
+            compare_entry(draft, backends[0], _frontends(backends[0], sections))
+        else:
+            draft.differ(
+                backends[0].at, "no backend of HAProxy leads to the primary", "the lab's HAProxy has one"
+            )
         ports: dict[str, Section] = {}
         for backend in backends:
             if ports.setdefault(backend.role, backend) is backend:
                 _take_port(draft, backend, _frontends(backend, sections))
             else:
-                draft.leave_out(backend.at, f"the lab's HAProxy has only one port for {_purpose(backend)}")
+                draft.leave_out(
+                    backend.at,
+                    f"the lab's HAProxy has only one port for {_purpose(backend)}",
+                    harmless=backend.role == READ,
+                )
         _take_settings(draft, list(ports.values()), sections)
         _note_the_rest(draft, sections, backends)
 
@@ -146,7 +171,10 @@ def _backends(draft: Draft, source: Source, sections: Sequence[Section]) -> list
     chosen = _cluster(draft, databases) if databases else poolers
     for proxy in proxies:
         if proxy.leads_to in _NOT_NODES:
-            draft.leave_out(proxy.at, _NOT_NODES[proxy.leads_to])
+            is_dcs = any(server.port in _DCS_PORTS for server in proxy.servers)
+            draft.leave_out(
+                proxy.at, _NOT_NODES[proxy.leads_to], harmless=proxy.leads_to == "other" and not is_dcs
+            )
             if proxy.leads_to == "unknown" or not databases:
                 draft.warn(proxy.at, _NOT_NODES[proxy.leads_to])
     return sorted(chosen, key=lambda proxy: (proxy.role != WRITE, not proxy.asks_patroni))
@@ -193,6 +221,7 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
             say(
                 group[0].at,
                 f"the servers in this backend are not treated as part of the cluster behind {name}",
+                harmless=group in writable,
             )
     return named[name]
 
@@ -215,10 +244,15 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
                     "DNS may return fewer servers than server-template has slots; set the node count with --nodes",
                 )
         lists.append([_listed(backend, server) for server in backend.servers])
+    known = {node.name: set(node.hosts) for node in draft.nodes}
     nodes = listed_nodes(draft, lists)
     for server, node in nodes.items():
         draft.accept(server.at, f"the node {node.name} is imported")
     first = backends[0]
+    if first.role == WRITE and not first.last("server-template"):
+        compare_servers(
+            draft, first, [(server, nodes[_listed(first, server)]) for server in first.servers], known
+        )
     if (
         first.role == READ
         and first.path is None
@@ -290,6 +324,7 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
         draft.change(
             line.at,
             f'the lab uses a free port on 127.0.0.1, unless you set ports: {{"haproxy{purpose}": PORT}}',
+            harmless=True,
         )
     at = backend.check.at if backend.check else backend.at
     kind = backend.check.words[1] if backend.check else "a plain TCP check"
@@ -300,7 +335,7 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
     elif is_checked and is_patroni and not backend.endpoint and backend.role == WRITE:
         draft.accept(at, "Patroni treats / the same as /primary")
     else:
-        draft.change(at, "the lab's HAProxy checks each node's role over HTTP")
+        draft.change(at, "the lab's HAProxy checks each node's role over HTTP", harmless=backend.role == READ)
         if backend.role != WRITE:
             return
         if not is_checked:
@@ -364,19 +399,39 @@ def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence
             draft.accept(at, f"haproxy.{name}: {shown(value)}")
         else:
             draft.leave_out(
-                at, f"{name} {shown(value)}: the lab's read port uses the same settings as its write port"
+                at,
+                f"{name} {shown(value)}: the lab's read port uses the same settings as its write port",
+                harmless=True,
             )
     effective = {**_DEFAULTS, **chosen}
     for name, value in {**_DEFAULTS, **{name: effective[other] for name, other in _FOLLOWS.items()}}.items():
         draft.default(("haproxy", name), value, "HAProxy's default")
-    for server in (server for backend in backends for server in backend.servers):
+    for option, name in _SERVER_OPTIONS.items():
+        for server in backends[0].servers if name in chosen else ():
+            if option not in server.options and chosen[name] != _DEFAULTS.get(name):
+                draft.differ(
+                    server.at, f"{option} is set only for other servers", "the lab sets it for all servers"
+                )
+    for backend, server in ((one, listed) for one in backends for listed in one.servers):
         for option, (text, at) in server.options.items():
             if option not in (*_SERVER_OPTIONS, "check", "port", "addr"):
-                draft.leave_out(at, f"{shown(f'{option} {text}')}: not supported by the lab's HAProxy")
+                draft.leave_out(
+                    at,
+                    f"{shown(f'{option} {text}')}: not supported by the lab's HAProxy",
+                    harmless=backend.role == READ or is_harmless_option(option, text),
+                )
 
 
 def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence[Section]) -> None:
     noted = {note.at for note in draft.notes}
+    writing = [backends[0], *_frontends(backends[0], sections)]
+    # The lines that apply to writes, without those that a later line overrides.
+    applying = {
+        line.at
+        for section in (*writing, *(section for section in sections if section.kind == "global"))
+        for line in section.all()
+        if line.words[0] not in _LAST_WINS or line is section.last(*line.words[: _LAST_WINS[line.words[0]]])
+    }
     for section in sections:
         is_used = section in backends or section.kind in ("global", "defaults", "frontend")
         for line in section.lines:
@@ -389,15 +444,19 @@ def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence
                 draft.take(line.at, ("haproxy", "maxconn"), _number(line.words[-1]))
             elif not is_used:
                 draft.leave_out(
-                    line.at, f"part of {section.kind} {section.name}, which the lab does not have"
+                    line.at,
+                    f"part of {section.kind} {section.name}, which the lab does not have",
+                    harmless=True,
                 )
-            elif word in ("tcp-check", "http-check"):
+            elif is_labs_check(line):
                 draft.accept(
                     line.at, "the lab's health check marks a node as down unless it returns HTTP 200"
                 )
-            elif line.words == ["mode", "tcp"] or word == "default_backend":
+            elif line.words == ["mode", "tcp"] or word in ("default_backend", "default-server"):
                 draft.accept(line.at, "the lab uses the same setting")
             else:
                 draft.leave_out(
-                    line.at, _LEFT_OUT.get(word, "this setting does not apply to the lab's HAProxy")
+                    line.at,
+                    _LEFT_OUT.get(word, "the lab's HAProxy does not have this setting"),
+                    harmless=line.at not in applying or is_harmless_line(line),
                 )

@@ -257,11 +257,8 @@ def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Secti
         at = At(source.file, number, " ".join(words[:2]))
         if any(word.startswith(("{{", "{%")) for word in words):
             raise at.error("this line is an unrendered template", hint="import the rendered file")
-        if words[0] in (".if", ".elif", ".else"):
-            raise at.error(
-                "conditional blocks are not supported, because they depend on HAProxy's environment",
-                hint="import a copy that contains only the branch that applies",
-            )
+        if words[0].startswith("."):  # a conditional block, which the importer reports
+            continue
         if words[0] in _OLD_TIMEOUTS:
             words[:1] = ["timeout", _OLD_TIMEOUTS[words[0]]]
         is_reference = words[0] == "resolvers" and len(words) > 2

@@ -11,6 +11,7 @@ from pydantic import JsonValue
 from outlast.config.document import Document
 from outlast.config.importers.base import At, Source
 from outlast.errors import ConfigError
+from outlast.plugins.postgres.importers._harmless import KUBERNETES_HARMLESS
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.kubernetes import KUBERNETES_ONLY, Resource, lookup, subdocument
 from outlast.plugins.postgres.importers.walk import Walk, switch
@@ -83,7 +84,7 @@ class ChartImporter:
         if release.unseen is not None:
             draft.warn(release.unseen, "these values were not read, and may change the cluster")
         self.take(walk, name)
-        walk.rest(KUBERNETES_ONLY)
+        walk.rest(KUBERNETES_ONLY, harmless=KUBERNETES_HARMLESS)
 
     def _releases(self, source: Source) -> Iterator[Release]:
         for part in source.documents():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -9,12 +10,16 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.document import dotted
 from outlast.config.importers.base import Action, At, ImportNote, Source
 from outlast.config.importers.importer import Importer, ReadsTogether
-from outlast.config.importers.registry import importer_of
+from outlast.config.importers.registry import UnknownFormatError, importer_of
 from outlast.config.overrides import apply_overrides
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.plugins.postgres.builds.chosen import PRELOADS as PRELOADS
 from outlast.plugins.postgres.importers import conflicts, sync_guard
+from outlast.plugins.postgres.importers._differences import differences_of
+from outlast.plugins.postgres.importers._hba import compare_hba
+from outlast.plugins.postgres.importers._other_files import find_files, note_unread
+from outlast.plugins.postgres.importers._topology import compare_topology
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Basis, Caveat, Fact, ImportedFact, ImportOptions
 from outlast.plugins.postgres.importers.facts import facts_of
@@ -67,7 +72,7 @@ def import_files(
     """Return the cluster that files describe together.
 
     Args:
-        files: The paths of the files.
+        files: The paths of the files, or of directories that hold them.
         machine: The programs that the lab will run.
         format_: The kind of all the files. By default, each file's kind is detected.
         nodes: Short for ``options.nodes``.
@@ -79,13 +84,16 @@ def import_files(
     """
     options = options or ImportOptions()
     options = normalised(options if nodes is None else replace(options, nodes=nodes))
-    sources = [Source.read(file) for file in dict.fromkeys(files)]
-    files = [*(source.file for _, source in more), *files]
+    found = find_files(files)
+    sources = [Source.read(file) for file in dict.fromkeys(found.read)]
     with naming_templates(sources):
-        if more:
-            draft = _read(sources, machine, format_, options, more)
-        else:
-            draft = _read_cluster(sources, machine, format_, options)
+        others = _unrecognised(sources, format_, is_alone=not more)
+        sources = [source for source in sources if source not in others]
+        draft = _read_once(sources, machine, format_, options, more)
+    files = [source.file for source in (*(source for _, source in more), *sources)]
+    for file, reason in (found.unread | {source.file: "" for source in others}).items():
+        if file not in files:
+            note_unread(draft, file, reason)
     conflicts.check_manager(draft)
     conflicts.check_understood(draft, files)
     conflicts.check_nodes(draft)
@@ -106,7 +114,54 @@ def import_files(
     warnings: dict[str, Caveat] = {}
     for warning in draft.warnings:  # the files of a cluster's nodes often repeat each other
         warnings.setdefault(warning.text, warning)
-    return replace(result, warnings=tuple(warnings.values()))
+    return replace(result, spec=_with_differences(draft, result, files), warnings=tuple(warnings.values()))
+
+
+def _unrecognised(sources: Sequence[Source], format_: str | None, *, is_alone: bool) -> list[Source]:
+    """Return the files of other programs, such as keepalived. Raises ConfigError if nothing else would be left."""
+    errors = {}
+    for source in sources:
+        try:
+            importer_of(source, format_)
+        except UnknownFormatError as error:
+            errors[source] = error
+    if is_alone and sources and len(errors) == len(sources):
+        raise errors[sources[0]]
+    return list(errors)
+
+
+def _read_once(
+    sources: Sequence[Source],
+    machine: Machine,
+    format_: str | None,
+    options: ImportOptions,
+    more: Sequence[tuple[Importer, Source]],
+) -> Draft:
+    """Read the files. One that another includes counts only where it is included."""
+    draft = (
+        _read(sources, machine, format_, options, more)
+        if more
+        else _read_cluster(sources, machine, format_, options)
+    )
+    own = [source for source in sources if os.path.realpath(source.file) not in draft.included]
+    return _read_once(own, machine, format_, options, more) if 0 < len(own) < len(sources) else draft
+
+
+def _with_differences(draft: Draft, result: Imported, files: Sequence[str]) -> ClusterSpec:
+    """Return the cluster with its differences, and with the route through its outermost proxy."""
+    spec = result.spec
+    at = At(draft.claims[spec.system][1].file if spec.system in draft.claims else files[0], None, "")
+    compare_topology(draft, spec, at)
+    compare_hba(draft, at)
+    kinds = {service.kind for service in spec.services}
+    if "haproxy" in kinds and not spec.traits.routes and not draft.is_set("client_route"):
+        spec = replace(spec, client_route="pgbouncer" if "pgbouncer" in kinds else "haproxy")
+    for kind, where in draft.services.values() if spec.traits.routes and not spec.client_route else ():
+        if kind in ("haproxy", "pgbouncer"):
+            draft.differ(
+                where, f"clients may connect through {kind}", f"the lab's clients use {spec.traits.routes[0]}"
+            )
+    return replace(spec, differences=(*spec.differences, *differences_of(draft, result.facts, at)))
 
 
 def _read(
@@ -143,7 +198,9 @@ def _read_cluster(
     draft.selected = True
     for name, at in others.values():
         draft.leave_out(
-            At(at.file, at.line, ""), f"the entire file is skipped, because it describes the cluster {name}"
+            At(at.file, at.line, ""),
+            f"the entire file is skipped, because it describes the cluster {name}",
+            harmless=True,
         )
     return draft
 
@@ -195,10 +252,13 @@ def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[tuple[s
         draft.warn(
             None,
             f"the cluster manager is unknown, so the lab runs {spec.system}; use --system to choose another",
+            harmless=True,
         )
     stated, at = draft.settings.get(("production_version",), (None, None))
     if stated is not None and str(stated).partition(".")[0] != str(spec.version):
-        draft.warn(at, f"the lab does not run your PostgreSQL version ({stated})")
+        draft.warn(
+            at, f"the lab does not run your PostgreSQL version ({stated})", harmless=draft.is_set("version")
+        )
     unfilled = [item.at for item in draft.evidence.get(Fact.VERSION, []) if item.reason == UNFILLED_VERSION]
     if unfilled and (version := result.fact(Fact.VERSION)).evidence.basis is Basis.UNKNOWN:
         text = f"the version is an unrendered template, so the lab runs {version.value}; add --set version=N"
@@ -206,5 +266,7 @@ def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[tuple[s
     pinned = [dotted(path) for path in timing if path in draft.settings or path in draft.defaults]
     if pinned and (option := setting_option(draft, ("profile",))):
         draft.warn(
-            option, f"this option does not change {', '.join(pinned)}; override those keys with --set too"
+            option,
+            f"this option does not change {', '.join(pinned)}; override those keys with --set too",
+            harmless=True,
         )

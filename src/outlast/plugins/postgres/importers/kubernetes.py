@@ -133,10 +133,14 @@ def take_tag(draft: Draft, at: At, tag: str) -> None:
 def take_owner(draft: Draft, at: At, user: str) -> None:
     """Take the application's role."""
     if reason := why_no_user(draft, user):
-        draft.leave_out(at, reason)
+        draft.leave_out(at, reason, harmless=True)
     else:
         draft.take(
-            at, ("user",), user, why="created with a generated password and ordinary application privileges"
+            at,
+            ("user",),
+            user,
+            why="created with a generated password and ordinary application privileges",
+            harmless=True,
         )
 
 

@@ -13,6 +13,7 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import At
 from outlast.config.sections import SECTIONS
 from outlast.config.traits import traits_of
+from outlast.history.wording import plural
 from outlast.plugins.postgres.importers.draft_state import (
     NODES_DEFAULT,
     SUBNET,
@@ -70,12 +71,14 @@ def _remove_nodes(draft: DraftState, wanted: int) -> None:
     """Remove the last nodes until the wanted number is left. The primary stays."""
     for node in sorted(draft.nodes, key=lambda node: node.role != "primary")[wanted:]:
         draft.nodes.remove(node)
-        draft.leave_out(node.at, f"the node {node.name} is removed because of --nodes {wanted}")
+        draft.leave_out(
+            node.at, f"the node {node.name} is removed because of --nodes {wanted}", harmless=True
+        )
         _drop_ports(draft, node.name)
 
 
 def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
-    described = len(draft.nodes)
+    described, is_stated = len(draft.nodes), wanted is not None
     if wanted is not None:
         reason = f"--nodes {wanted}"
     elif described < 2:
@@ -86,7 +89,14 @@ def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
         at = draft.nodes[0].at if draft.nodes else fallback
         draft.nodes.append(DraftNode(draft.free_name("", at), at))
         draft.added_nodes += 1
-        draft.change(at, f"the node {draft.nodes[-1].name} is added: {reason}")
+        draft.change(at, f"the node {draft.nodes[-1].name} is added: {reason}", harmless=True)
+    if draft.added_nodes and not is_stated:
+        yours = "the files describe only one node" if described else "the files list no nodes"
+        draft.differ(
+            at,
+            yours,
+            f"the lab runs {wanted}; import the other nodes' files, or set their number with --nodes",
+        )
 
 
 def _owners(kind: str, name: str) -> list[str]:
@@ -133,7 +143,7 @@ def _drop_foreign_tags(draft: DraftState) -> None:
 def _drop_ports(draft: DraftState, member: str) -> None:
     for path in list(draft.settings):
         if path[0] == "ports" and str(path[-1]).split("/")[0] == member:
-            draft.retract(path, f"the lab has no {member}")
+            draft.retract(path, f"the lab has no {member}", harmless=True)
 
 
 def _add_own_proxy(draft: DraftState, at: At) -> None:
@@ -198,21 +208,15 @@ def _dcs(draft: DraftState, *, placed: bool) -> JsonValue:
     count = len(draft.dcs) or 1
     if count % 2 == 0:
         at = next(iter(draft.dcs.values()))
-        draft.change(
-            at,
-            f"the lab runs {count - 1} etcd members instead of {count}, which gives the same fault tolerance",
-        )
+        lab = f"the lab runs {plural(count - 1, 'etcd member')}, because it needs an odd number"
+        draft.differ(at, f"the files list {count} DCS members", lab, harmless=draft.is_set("dcs"))
         count -= 1
     node_hosts = {host for node in draft.nodes for host in node.hosts}
     hosts = [host.rsplit(":", 1)[0] for host in draft.dcs][:count]
-    if len(set(hosts)) == count and placed and all(is_address(address) for address in hosts):
-        if not node_hosts & set(hosts):
-            return [
-                {"name": f"etcd-node-{place}", "address": address}
-                for place, address in enumerate(hosts, start=1)
-            ]
-        at = next(iter(draft.dcs.values()))
-        draft.change(at, "etcd shares hosts with PostgreSQL here; in the lab each member has its own host")
+    if len(set(hosts) - node_hosts) == count and placed and all(map(is_address, hosts)):
+        return [
+            {"name": f"etcd-node-{place}", "address": address} for place, address in enumerate(hosts, start=1)
+        ]
     return count
 
 
@@ -233,6 +237,7 @@ def _network(draft: DraftState) -> str | None:
     draft.change(
         draft.nodes[0].at,
         "the lab assigns new addresses, because these span several networks or include a reserved address",
+        harmless=True,
     )
     return None
 

@@ -71,6 +71,6 @@ def withdraw_overridden(draft: Draft) -> None:
             draft.selected = True
         for path in list(draft.settings):
             if any(path[: len(replaced)] == replaced for replaced in paths):
-                draft.retract(path, f"overridden by {at.file}")
+                draft.retract(path, f"overridden by {at.file}", harmless=True)
         if override.path == ("version",) and type(override.value) is int:  # parameters are checked against it
             draft.take(at, override.path, override.value, precedence=Precedence.OPTION)

@@ -10,8 +10,9 @@ from typing import Final
 
 from outlast.config.importers.assignments import Assignment, assignments
 from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, nodes_on
 from outlast.plugins.postgres.importers.conf_file import connection_options, included, last_lines
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Precedence
 
 _OURS: Final = (
@@ -82,11 +83,46 @@ class PgbouncerImporter:
         for line in lines:
             if line.section not in _SECTIONS:
                 draft.leave_out(line.at, f"the lab's PgBouncer does not support the [{line.section}] section")
-        for line in settings.values():
-            _setting(draft, line)
-        database = _database(draft, databases)
-        _pool(draft, database, users)
+        at = At(source.file, None, "")
+        with draft.copy_of(self.name, at):
+            for line in settings.values():
+                _setting(draft, line)
+            database = _database(draft, databases)
+            _pool(draft, database, users)
         pgbouncer_defaults(draft)
+        _compare_target(draft, database, at)
+        _compare_address(draft, settings.get("listen_addr"), at)
+
+
+def _compare_target(draft: Draft, database: Assignment | None, at: At) -> None:
+    """Record it if PgBouncer connects to anything but HAProxy's port for writes."""
+    lab = "the lab's PgBouncer connects through HAProxy, which follows the primary"
+    if database is None:
+        draft.differ(at, "PgBouncer has no databases", lab)
+        return
+    options = connection_options(database.value)
+    host, port = _server(database)
+    is_write_port = port in (str(number) for number, purpose in draft.binds.items() if not purpose)
+    is_local = host.startswith("/") or machine_of(host) == "localhost"
+    if not is_write_port or (
+        port == "5432" if is_local else any(nodes_on(draft, one) for one in words_of(host))
+    ):
+        draft.differ(database.at, f"PgBouncer connects to {shown(host)}, port {shown(port)}", lab)
+    for option in sorted(
+        options.keys() - {"host", "port", "dbname", "user", "password", "auth_user", *_OF_POOL}
+    ):
+        draft.differ(database.at, f"the database has the option {shown(option)}", "the lab omits it")
+
+
+def _compare_address(draft: Draft, line: Assignment | None, at: At) -> None:
+    lab = "the lab's PgBouncer accepts all clients, on a host of its own"
+    hosts = list(words_of(line.value)) if line else []
+    if not any(host in WILDCARDS or machine_of(host) != "localhost" for host in hosts):
+        draft.differ(line.at if line else at, "PgBouncer accepts only local connections", lab)
+    elif line and (
+        nodes := [node for host in hosts if host not in WILDCARDS for node in nodes_on(draft, host)]
+    ):
+        draft.differ(line.at, f"PgBouncer runs on the same host as {nodes[0].name}", lab)
 
 
 def pgbouncer_defaults(draft: Draft) -> None:
@@ -116,14 +152,26 @@ def _database(draft: Draft, lines: Mapping[str, Assignment]) -> Assignment | Non
         if name == known or (known is None and _DATABASE.fullmatch(name) and name not in _BUILT_IN)
     ]
     chosen = lines.get(next(iter(fitting or (["*"] if "*" in lines else lines)), ""))
+    reads = [(_server(chosen)[0], str(port)) for port in draft.binds] if chosen else []
     for entry, line in lines.items():
-        if entry == "*":
+        if entry == "*" and chosen and _server(line) == _server(chosen):
             draft.accept(line.at, "all databases are routed to the primary")
         elif line is chosen and fitting:
-            draft.take(line.at, ("database",), names[entry], why="routed through the lab's HAProxy")
+            draft.take(
+                line.at, ("database",), names[entry], why="routed through the lab's HAProxy", harmless=True
+            )
         else:
-            draft.leave_out(line.at, "a lab has only one application database, in addition to postgres")
+            draft.leave_out(
+                line.at,
+                "a lab has only one application database, in addition to postgres",
+                harmless=chosen is not None and _server(line) in (_server(chosen), *reads),
+            )
     return chosen
+
+
+def _server(database: Assignment) -> tuple[str, str]:
+    options = connection_options(database.value)
+    return options.get("host", "localhost"), options.get("port", "5432")
 
 
 def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignment]) -> None:
@@ -137,7 +185,7 @@ def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignm
     mode = draft.settings.get(("pgbouncer", "pool_mode"), (_DEFAULTS["pool_mode"],))[0]
     for line in users.values():
         if line is not user:
-            draft.leave_out(line.at, "a lab has only one application user")
+            draft.leave_out(line.at, "a lab has only one application user", harmless=True)
             if (own := connection_options(line.value).get("pool_mode", mode)) != mode:
                 draft.warn(line.at, f"this user has pool_mode {shown(own)}, but the lab's user has {mode}")
 
@@ -145,17 +193,21 @@ def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignm
 def _setting(draft: Draft, line: Assignment) -> None:
     name = line.name
     if name in _OURS or name in _FILES:
-        draft.leave_out(line.at, "Outlast manages PgBouncer's listen address and file locations")
+        draft.leave_out(
+            line.at, "Outlast manages PgBouncer's listen address and file locations", harmless=True
+        )
     elif name in _AUTH or name in _USERS or is_secret(name):
-        draft.leave_out(line.at, "the lab has its own roles and passwords")
+        draft.leave_out(line.at, "the lab has its own roles and passwords", harmless=True)
     elif "_tls_" in name:
         draft.leave_out(
-            line.at, "your certificates are not imported; set tls=on to generate test certificates"
+            line.at,
+            "your certificates are not imported; set tls=on to generate test certificates",
+            harmless=not name.endswith("sslmode") or line.value in ("disable", "allow", "prefer"),
         )
     elif line.value == "":
-        draft.leave_out(line.at, "the value is empty")
+        draft.leave_out(line.at, "the value is empty", harmless=True)
     elif name == "ignore_startup_parameters" and "options" not in re.split(r"[,\s]+", line.value):
         why = "`options` is added, because Outlast's clients send that parameter"
-        draft.take(line.at, ("pgbouncer", name), f"{line.value},options", why=why)
+        draft.take(line.at, ("pgbouncer", name), f"{line.value},options", why=why, harmless=True)
     else:
         draft.take(line.at, ("pgbouncer", name), line.value)

@@ -11,7 +11,8 @@ from pydantic import JsonValue
 from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, is_secret, shown
 from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers._harmless import PARAMETERS
+from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
@@ -20,6 +21,8 @@ BUFFERS_MAX_MB: Final = 512
 """shared_buffers of each server: all servers of a lab share one machine."""
 
 UNFILLED_VERSION: Final = "the version is an unrendered template"
+TLS_ON: Final = "ssl is on"
+"""In ``Draft.supplied`` if the user's servers accept TLS."""
 _OURS: Final = "Outlast manages the servers' listen addresses and file locations"
 _MANAGED: Final = "the cluster manager sets this parameter"
 _TLS: Final = "your certificates are not imported; set tls=on to generate test certificates"
@@ -72,15 +75,17 @@ def take_parameters(
     archives = switch(parameters.get("archive_mode")) in (True, "always")
     command = str(parameters.get("archive_command") or "")
     archives_nowhere = archives and _TRIVIAL_COMMAND.fullmatch(command) is not None
+    if switch(parameters.get("ssl")) in (True, "1"):
+        draft.supply(TLS_ON)
     for name, value in parameters.items():
         at = at_of(name)
         name = name.lower()
         if isinstance(value, list):
             value = ",".join(map(str, value))
         if value is None or isinstance(value, dict):
-            draft.leave_out(at, "the value is empty")
+            draft.leave_out(at, "the value is empty", harmless=True)
         elif reason := _why_not(name, value, archives_nowhere):
-            draft.leave_out(at, reason)
+            draft.leave_out(at, reason, harmless=_is_harmless(draft, name, value))
             if reason == _UNFILLED:
                 draft.warn(
                     at,
@@ -92,7 +97,30 @@ def take_parameters(
         else:
             own, why = _fitting(name, value)
             to = "wal_keep_size" if name == "wal_keep_segments" else name
-            draft.take(at, ("postgresql", "parameters", to), own, why=why, precedence=precedence)
+            draft.take(
+                at, ("postgresql", "parameters", to), own, why=why, precedence=precedence, harmless=True
+            )
+
+
+def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
+    """Return whether a failover goes the same way without a parameter that the lab cannot take."""
+    if name == "listen_addresses":  # Patroni overrides it, and the port
+        return draft.system == "patroni" or bool({"*", "0.0.0.0"} & set(words_of(value)))
+    if name == "port":
+        return draft.system == "patroni" or all(
+            str(port) == str(value) for node in draft.nodes for port in node.ports
+        )
+    if name == "hba_file":  # Patroni ignores its own pg_hba setting if this is set
+        return draft.system != "patroni"
+    if name.startswith("ssl_"):
+        return True  # the parameter ssl is the difference
+    if name in ("primary_conninfo", "primary_slot_name", "standby_mode"):
+        return draft.system in ("patroni", "repmgr", "pg_auto_failover")  # they write these
+    return (
+        bool(PARAMETERS.fullmatch(name))
+        or value == ""
+        or (name, value) == ("recovery_target_timeline", "latest")
+    )
 
 
 def warn_of_one_server(draft: Draft, at: At) -> None:
@@ -166,7 +194,7 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
         if replicator not in (REPLICATOR, SUPERUSER) and fields[2:3] == [replicator]:
             fields[2] = REPLICATOR
             text = " ".join(fields)
-            draft.change(at, f"{text}; the lab's replication role is {REPLICATOR}")
+            draft.change(at, f"{text}; the lab's replication role is {REPLICATOR}", harmless=True)
         else:
             draft.accept(at, f"postgresql.pg_hba: {shown(text)}")
         kept.append(text)
@@ -228,7 +256,11 @@ def note_unfilled_version(draft: Draft, text: str, at: At) -> None:
 def take_version(draft: Draft, number: int | str | None, at: At) -> None:
     """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
     if number is None:
-        draft.leave_out(at, "the value contains no version, so the lab runs the newest installed PostgreSQL")
+        draft.leave_out(
+            at,
+            "the value contains no version, so the lab runs the newest installed PostgreSQL",
+            harmless=True,
+        )
         return
     exact, major = str(number), int(str(number).partition(".")[0])
     known = draft.settings.get(("production_version",))
@@ -239,7 +271,9 @@ def take_version(draft: Draft, number: int | str | None, at: At) -> None:
             f"labs require PostgreSQL {OLDEST_MAJOR} or newer; results will include a warning that {exact} was not "
             "tested"
         )
-        draft.take(at, ("version",), nearest_major(draft, major), why=why, precedence=Precedence.WEAK)
+        draft.take(
+            at, ("version",), nearest_major(draft, major), why=why, precedence=Precedence.WEAK, harmless=True
+        )
     elif draft.machine.major(major) is None:
         fetch = f"not installed yet, so run `outlast install postgresql {major}`"
         draft.take(at, ("version",), major, f"version: {major}; {fetch}")

@@ -50,12 +50,37 @@ class PostgresqlImporter:
         """Take the settings, and the manager and nodes that they imply if no other file names any."""
         lines = _server_lines(draft, _with_siblings(source))
         if not lines:
-            draft.warn(At(source.file, None, ""), "this file sets no parameters")
+            draft.warn(At(source.file, None, ""), "this file sets no parameters", harmless=True)
             return
         _claim(draft, source, lines)
         if all(node.at.key.lower() in _OWN_NODE for node in draft.nodes):
             _take_nodes(draft, lines)
-        _take_settings(draft, lines, is_complete=source.name not in (AUTO_CONF, "recovery.conf"))
+        is_complete, at = source.name not in (AUTO_CONF, "recovery.conf"), At(source.file, None, "")
+        with draft.copy_of("postgresql.conf" if is_complete else source.name, at):
+            _take_settings(draft, lines, is_complete=is_complete)
+        if is_complete and draft.system not in ("patroni", "pg_auto_failover"):
+            _note_missing(draft, lines, at)
+
+
+def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
+    """Record what the lab sets although a server's complete configuration does not."""
+    if "listen_addresses" not in lines:
+        draft.differ(
+            at,
+            "listen_addresses is not set, so it is localhost",
+            "the lab's servers accept remote connections",
+        )
+    if "port" not in lines and any(node.ports - {5432} for node in draft.nodes):
+        draft.differ(
+            at,
+            "port is not set, but other files expect a port other than 5432",
+            "the lab uses 5432 everywhere",
+        )
+    preload = lines.get("shared_preload_libraries")
+    if draft.system == "repmgr" and not (preload and re.search(r"\brepmgr\b", preload.value)):
+        draft.differ(
+            preload.at if preload else at, "shared_preload_libraries lacks repmgr", "the lab preloads it"
+        )
 
 
 def take_server_lines(draft: Draft, lines: Mapping[str, Assignment]) -> None:
@@ -185,10 +210,12 @@ def _take_sync(draft: Draft, line: Assignment, commit: str | None) -> None:
     mode, stated_at = draft.settings.get(("sync",), ("off", line.at))
     is_managed = draft.system == "pg_auto_failover" or (draft.system == "patroni" and mode != "off")
     if is_managed and stated_at.key.lower() != _NAMES:
-        draft.leave_out(line.at, "the cluster manager sets this parameter")
+        draft.leave_out(line.at, "the cluster manager sets this parameter", harmless=True)
         return
     if not line.value.strip():
         draft.default(("sync",), "off", f"{_NAMES} is empty")
     elif mode == "off":
-        draft.retract(("sync",), f"{line.at.file}:{line.at.line} enables synchronous replication anyway")
+        draft.retract(
+            ("sync",), f"{line.at.file}:{line.at.line} enables synchronous replication anyway", harmless=True
+        )
     take_standby_names(draft, line.at, line.value, commit)

@@ -33,15 +33,25 @@ def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterS
     """Warn if the cluster waits for fewer standbys than the files ask for, or gives up waiting sooner."""
     mode, count = shown(stated.get("sync", "off")), stated.get("sync_standbys", 1)
     if mode != "off" and spec.sync == "off":
-        draft.warn(None, f"the lab uses asynchronous replication, but the files imply sync: {mode}")
+        draft.warn(
+            None,
+            f"the lab uses asynchronous replication, but the files imply sync: {mode}",
+            harmless=draft.is_set("sync"),
+        )
     if spec.sync == "off":
         return
     is_strict = spec.sync == "strict" or (spec.sync == "quorum" and spec.sync_strict)
     if (mode == "strict" or stated.get("sync_strict") is True) and not is_strict:
-        draft.warn(None, "the files specify strict synchronous mode, but the lab does not use it")
+        draft.warn(
+            None,
+            "the files specify strict synchronous mode, but the lab does not use it",
+            harmless=draft.is_set("sync") or draft.is_set("sync_strict"),
+        )
     if isinstance(count, int) and spec.sync_standbys < count:
         draft.warn(
-            None, f"the files specify {count} synchronous standbys, but the lab uses {spec.sync_standbys}"
+            None,
+            f"the files specify {count} synchronous standbys, but the lab uses {spec.sync_standbys}",
+            harmless=draft.is_set("sync_standbys"),
         )
     standbys = sum(node.role == "standby" and not node.tags.get("nosync") for node in spec.nodes)
     if standbys < spec.sync_standbys:
@@ -49,6 +59,7 @@ def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterS
             None,
             f"commits should wait for {plural(spec.sync_standbys, 'standby')}, but only {standbys} can be "
             "synchronous; use --nodes to add more",
+            harmless=True,
         )
 
 
@@ -62,10 +73,10 @@ def warn_if_unseen(
     warned = {warning.at for warning in draft.warnings}
     for note in draft.notes:
         if note.action is Action.LEFT_OUT and note.at not in warned and _turns_sync_on(note.at, sources):
-            draft.warn(note.at, f"{note.at.key} was skipped, so {advice}")
+            draft.warn(note.at, f"{note.at.key} was skipped, so {advice}", harmless=True)
             return
     if evidence.basis is Basis.UNKNOWN:
-        draft.warn(None, f"the synchronous mode is unknown, so {advice}")
+        draft.warn(None, f"the synchronous mode is unknown, so {advice}", harmless=True)
 
 
 def _turns_sync_on(at: At, sources: Sequence[Source]) -> bool:

@@ -89,5 +89,16 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
             at,
             "synchronous_standby_names lists only some standbys, but in the lab any standby can be synchronous",
         )
+    known = {host.lower() for node in draft.nodes for host in (node.name, *node.hosts)}
+    if strangers := [name for name in wanted.names if known and name != "*" and name.lower() not in known]:
+        yours = f"synchronous_standby_names lists {shown(', '.join(strangers))}, but no node has that name"
+        draft.differ(at, yours, "the lab lists its own standbys")
+    elif "*" not in wanted.names and len(set(wanted.names)) < len(draft.nodes):
+        yours = "synchronous_standby_names does not list every node"
+        draft.differ(at, yours, "in the lab, each new primary waits for any of the other nodes")
     if str(commit).lower() in _NO_WAIT:
-        draft.warn(at, f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys")
+        draft.warn(
+            at,
+            f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys",
+            harmless=True,
+        )

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pydantic import JsonValue
 
 from outlast.config.document import Document, dotted, kind_of
 from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, is_secret
+from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.plugins.postgres.importers._harmless import is_password
 from outlast.plugins.postgres.importers.draft import Draft
 
 Mapped = dict[str, JsonValue]
@@ -72,13 +74,16 @@ class Walk:
             raise self.at(*path).error(f"must be a string, got {kind_of(value)}")
         return "" if value is None else str(value)
 
-    def leave_out(self, why: str, *path: str | int) -> None:
+    def leave_out(self, why: str, *path: str | int, harmless: bool = False) -> None:
         """Leave out the value at a path, if it is there, with everything below."""
-        if self.get(*path) is not None:
-            self.draft.leave_out(self.at(*path), why)
+        if (value := self.get(*path)) is not None:
+            self.draft.leave_out(self.at(*path), why, harmless=harmless or value in ("", [], {}))
 
-    def rest(self, why: str, *path: str | int) -> None:
-        """Leave out every unread value below a path. A password gets its own reason."""
+    def rest(self, why: str, *path: str | int, harmless: str = "") -> None:
+        """Leave out every unread value below a path. A password gets its own reason.
+
+        harmless: a regular expression for the dotted keys below the path that are harmless.
+        """
         for leaf in list(self._leaves(self.get_unseen(*path), path)):
             self._seen.add(leaf)
             secret = any(is_secret(str(part)) for part in leaf)
@@ -87,6 +92,9 @@ class Walk:
                 "passwords and keys are not imported; run `outlast credentials` to see the generated ones"
                 if secret
                 else why,
+                harmless=is_password(str(leaf[-1]))
+                or self.get_unseen(*leaf) in (None, "", [], {})
+                or bool(harmless and re.fullmatch(harmless, dotted(leaf[len(path) :]))),
             )
 
     def get_unseen(self, *path: str | int) -> JsonValue:
@@ -105,6 +113,16 @@ class Walk:
                 yield from self._leaves(below, (*path, key))
         elif path:
             yield path
+
+
+def last_key_wins(source: Source, draft: Draft) -> Document:
+    """Return the YAML of a program that accepts duplicate keys, with a warning for each. Raises ConfigError."""
+    repeated: list[tuple[str, int]] = []
+    document = source.yaml(repeated)
+    for key, line in repeated:
+        text = f"duplicate key {shown(key)}: only the last value counts, in your cluster and in the lab"
+        draft.warn(At(source.file, line, key), text, harmless=True)
+    return document
 
 
 _WORDS = {"on": True, "off": False, "true": True, "false": False, "yes": True, "no": False}

@@ -17,9 +17,9 @@ from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _TYPES: Final = ("local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc")
-_PASSWORD_METHODS: Final = ("trust", "scram-sha-256", "md5", "password")
+PASSWORD_METHODS: Final = ("trust", "scram-sha-256", "md5", "password")
 _METHOD_OPTIONS: Final = {
-    **dict.fromkeys((*_PASSWORD_METHODS, "reject"), ""),
+    **dict.fromkeys((*PASSWORD_METHODS, "reject"), ""),
     **dict.fromkeys(("ident", "peer", "cert"), "map"),
     "gss": "map|include_realm|krb_realm",
     "pam": "pamservice|pam_use_hostname",
@@ -51,7 +51,7 @@ class HbaRule:
 def rule_error(line: str) -> str | None:
     """Return why PostgreSQL cannot load a line of pg_hba.conf, or None if it can."""
     try:
-        _parse(line)
+        parse_rule(line)
     except ValueError as error:
         return str(error)
     return None
@@ -63,7 +63,7 @@ def refused_rules(spec: ClusterSpec) -> str | None:
     for line in POSTGRESQL.of(spec).pg_hba:
         if error := rule_error(line):
             return f"postgresql.pg_hba: PostgreSQL cannot load the rule {shown(line)}: {error}"
-        if rule := _parse(line):
+        if rule := parse_rule(line):
             rules[line] = rule
     for database, user in (("postgres", SUPERUSER), ("replication", REPLICATOR)):
         for node in spec.nodes:
@@ -71,7 +71,7 @@ def refused_rules(spec: ClusterSpec) -> str | None:
                 line for line, rule in rules.items() if _matches(rule, spec, database, user, node.address)
             )
             first = next(matching, None)
-            if first is not None and rules[first].method not in _PASSWORD_METHODS:
+            if first is not None and rules[first].method not in PASSWORD_METHODS:
                 return (
                     f"postgresql.pg_hba: the rule {shown(first)} locks out the lab's role {user}, which logs in "
                     f"with a password; remove it, or put a rule for {user} before it"
@@ -90,7 +90,7 @@ def _matches(rule: HbaRule, spec: ClusterSpec, database: str, user: str, address
     return has_database and has_address and bool({user, "all"} & set(rule.users))
 
 
-def _parse(line: str) -> HbaRule | None:
+def parse_rule(line: str) -> HbaRule | None:
     """Return a line's rule, or None if it has none. Raises ValueError."""
     fields = [field for field in _FIELD.findall(line) if not field.startswith("#")]
     if not fields or (fields[0] == "include_if_exists" and len(fields) == 2):

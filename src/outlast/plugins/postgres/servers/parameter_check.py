@@ -86,10 +86,11 @@ def refusals(install: PostgresInstall, parameters: Mapping[str, str]) -> dict[st
     """Return what a PostgreSQL says against parameters, by name, as far as it names them; {} when it takes all."""
     left, refused = dict(parameters), dict[str, str]()
     while left and (reasons := _reasons(install, tuple(left.items()))):
+        spelled = {name.lower(): name for name in left}  # PostgreSQL reports timezone as TimeZone
         named = {
-            name[1]: f"PostgreSQL {install.version} reports: {reason}"
+            spelled[name[1].lower()]: f"PostgreSQL {install.version} reports: {reason}"
             for reason in reasons
-            if (name := _NAMED.search(reason)) is not None and name[1] in left
+            if (name := _NAMED.search(reason)) is not None and name[1].lower() in spelled
         }
         if not named:
             break

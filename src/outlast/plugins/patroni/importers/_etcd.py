@@ -1,0 +1,132 @@
+"""etcd's options, from its YAML file, an environment file, a unit file or a container.
+
+Source: etcd documentation, "Configuration options".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from outlast.config.importers.base import At, Source, shown
+from outlast.history.wording import plural
+from outlast.plugins.etcd.section import OPTIONS
+from outlast.plugins.postgres.importers._other_files import note_unread
+from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
+from outlast.plugins.postgres.importers.draft import Draft, host_and_port, words_of
+from outlast.plugins.postgres.importers.walk import last_key_wins
+
+_TYPICAL: Final = r"(?:initial.cluster|listen.(?:client|peer).urls|advertise.client.urls|election.timeout)"
+_AS_YAML: Final = re.compile(rf"""^(\s*["'])?{_TYPICAL}["']?:""", re.MULTILINE)
+_OPTION: Final = re.compile(
+    r"""(?:\bETCD_(\w+)=|(?<!\S)--([a-z][\w-]*)[= ]*)(?:"([^"]*)"|'([^']*)'|(?!--)([^\s"'\\]*))?"""
+)
+_HARMLESS: Final = re.compile(
+    r"name|(data|wal)-dir|.*-urls|initial-cluster(-state|-token)?|log.*|debug|enable-(pprof|v2)|unsupported-arch"
+)
+_DEFAULTS: Final = (("force-new-cluster", "false"), ("proxy", "off"), ("enable-grpc-gateway", "true"))
+
+Options = Mapping[str, tuple[str, At]]
+
+
+class EtcdImporter:
+    """Reads one etcd member's configuration."""
+
+    name = "etcd"
+    rank = 90
+
+    def fits(self, source: Source) -> bool:
+        """It sets an option that only etcd has, and is not a script or a manifest."""
+        if source.text.startswith("#!") or re.search(r"^apiVersion:", source.text, re.MULTILINE):
+            return False
+        return bool(_AS_YAML.search(source.text)) or any(
+            re.fullmatch(_TYPICAL, name) for name, _ in options_in(source)
+        )
+
+    def read(self, source: Source, draft: Draft) -> None:
+        """Take the timeouts and limits, and compare the members with those that Patroni's files list."""
+        if _AS_YAML.search(source.text):
+            document = last_key_wins(source, draft)
+            options = {
+                name: (_text(value), At(source.file, document.place((name,)).line, name))
+                for name, value in document.data.items()
+            }
+        else:
+            options = dict(options_in(source))
+        if re.search(r"^\[Service\]", source.text, re.MULTILINE):
+            note_unread(draft, source.file)
+        take_etcd_options(draft, options, At(source.file, None, ""))
+        _compare_members(draft, options, At(source.file, None, ""))
+
+
+def _text(value: object) -> str:
+    if isinstance(value, dict):  # a section of TLS options, which the sample file has with empty values
+        return "set" if any(value.values()) else ""
+    return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def option_name(variable: str) -> str:
+    """Return the option that a variable such as ETCD_ELECTION_TIMEOUT sets."""
+    return variable.removeprefix("ETCD_").lower().replace("_", "-")
+
+
+def options_in(source: Source) -> Iterator[tuple[str, tuple[str, At]]]:
+    """Yield the variables and command-line options in a text."""
+    for number, line in enumerate(source.text.splitlines(), start=1):
+        for variable, flag, *values in () if line.lstrip().startswith("#") else _OPTION.findall(line):
+            at = At(source.file, number, f"--{flag}" if flag else f"ETCD_{variable}")
+            yield flag or option_name(variable), ("".join(values) or ("true" if flag else ""), at)
+
+
+def take_etcd_options(draft: Draft, options: Options, member: At) -> None:
+    """Take the options that a lab's etcd can have."""
+    with draft.copy_of("etcd", member):
+        for name, (value, at) in options.items():
+            if name in OPTIONS and draft.system == "patroni" and re.fullmatch(OPTIONS[name][1][0], value):
+                draft.take(at, ("etcd", name), value)
+            elif name.endswith("-urls") and not all(url.startswith("http://") for url in words_of(value)):
+                draft.leave_out(at, "the lab's etcd uses plain HTTP")
+            elif name.startswith("listen-") and name != "listen-metrics-urls" and _is_local(value):
+                if name == "listen-client-urls" or len(draft.dcs) > 1:
+                    draft.differ(
+                        at, "etcd accepts only local connections", "all of the lab's hosts can reach its etcd"
+                    )
+            else:
+                harmless = bool(_HARMLESS.fullmatch(name)) or value == "" or (name, value) in _DEFAULTS
+                draft.leave_out(at, "the lab's etcd does not use this option", harmless=harmless)
+                if name in ("initial-cluster", "initial-cluster-token"):
+                    draft.expect_same(at, ("etcd", name), ",".join(sorted(words_of(value))))
+
+
+def _hosts(urls: str) -> list[str]:
+    return [host_and_port(url)[0] for url in words_of(urls)]
+
+
+def _is_local(urls: str) -> bool:
+    return all(host not in WILDCARDS and machine_of(host) == "localhost" for host in _hosts(urls))
+
+
+def _compare_members(draft: Draft, options: Options, at: At) -> None:
+    own, _ = options.get("advertise-client-urls", ("", at))
+    peers, at = options.get("initial-cluster", ("", at))
+    hosts = list({word.partition("=")[0]: host_and_port(word)[0] for word in words_of(peers)}.values())
+    hosts = hosts or _hosts(own)[:1] or ["localhost"]
+    if not draft.dcs:
+        draft.dcs = {f"{host}:{2379 + hosts[:index].count(host)}": at for index, host in enumerate(hosts)}
+        return
+    listed = [member.rpartition(":")[0] for member in draft.dcs]
+    lab = f"the lab follows Patroni's list of {plural(len(listed), 'member')}, on separate hosts"
+    is_hidden = any(nodes_on(draft, host) for host in hosts) and not any(
+        nodes_on(draft, host) for host in listed
+    )
+    if is_hidden or len(hosts) != len(listed) or not all(may_reach(host, listed) for host in hosts):
+        draft.differ(at, f"etcd's members are on {shown(', '.join(hosts))}", lab)
+    for name in ("listen-client-urls", "advertise-client-urls"):
+        urls, own_at = options.get(name, ("localhost:2379", At(at.file, None, "")))
+        if not any(
+            str(port) == member.rpartition(":")[2] and may_reach(member.rpartition(":")[0], [host])
+            for host, port in map(host_and_port, words_of(urls))
+            for member in draft.dcs
+        ):
+            draft.differ(own_at, f"{name} has no address that Patroni connects to", lab)

@@ -1,0 +1,120 @@
+"""The addresses, roles and pg_hba rules in a patroni.yml. The lab replaces them, which is harmless only if they work.
+
+Source: Patroni documentation, "YAML Configuration Settings"; its postgresql/config.py and postgresql/rewind.py.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from patroni.utils import parse_bool
+
+from outlast.config.importers.base import shown
+from outlast.plugins.patroni.importers.servers import is_template, live_config
+from outlast.plugins.postgres.importers._hba import REPLICATION
+from outlast.plugins.postgres.importers._records import HbaRules, LoginOrigin, NeededLogin
+from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach
+from outlast.plugins.postgres.importers.draft import DraftNode, host_and_port, words_of
+from outlast.plugins.postgres.importers.walk import Walk
+
+_PORTS: Final = {"postgresql": 5432, "restapi": 8008}
+_SHARED: Final = (
+    ("scope",),
+    ("namespace",),
+    ("restapi", "authentication"),
+    *(("postgresql", "authentication", role) for role in ("superuser", "replication", "rewind")),
+)
+"""What the nodes must agree on to find and log in to each other."""
+_INITDB_RULES: Final = ("local all,replication all trust", "host all,replication all 127.0.0.1/32 trust")
+_LAB: Final = "in the lab, all nodes can reach each other"
+
+
+def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
+    """Record what would keep the nodes apart. is_complete: no container's variables add to the file."""
+    for section in _PORTS:
+        _check_address(walk, section, is_complete=is_complete)
+    if is_complete:
+        database, api = _advertised(walk, "postgresql"), _advertised(walk, "restapi")
+        node.api_port = api[1] if api[0] else None
+        if database[0] not in WILDCARDS and not may_reach(database[0], [api[0]]):
+            yours = "restapi and postgresql advertise different hosts"
+            walk.draft.differ(walk.at("restapi", "connect_address"), yours, _LAB)
+        for key in (("scope",), ("name",), ("postgresql", "data_dir"), ("postgresql", "authentication")):
+            if walk.get_unseen(*key) is None:
+                walk.draft.differ(
+                    walk.at(), f"{'.'.join(key)} is not set", "the lab supplies it", harmless=True
+                )
+    for path in _SHARED:
+        if (value := walk.get_unseen(*path)) is not None:
+            text = (
+                str(sorted((k, str(v)) for k, v in value.items()))
+                if isinstance(value, dict)
+                else str(value).strip("/")
+            )
+            walk.draft.expect_same(walk.at(*path), path, text)
+    if _record_rules(walk, node) or is_complete:
+        _record_logins(walk)
+
+
+def _advertised(walk: Walk, section: str) -> tuple[str, int | None]:
+    stated = walk.get_unseen(section, "connect_address") or walk.get_unseen(section, "listen") or ""
+    hosts, port = host_and_port(str(stated), _PORTS[section])
+    return hosts.partition(",")[0], port
+
+
+def _check_address(walk: Walk, section: str, *, is_complete: bool) -> None:
+    draft, at = walk.draft, walk.at(section, "listen")
+    listen, advertised = walk.get_unseen(section, "listen"), walk.get_unseen(section, "connect_address")
+    if listen is None or is_template(listen) or is_template(advertised):
+        if is_complete:
+            draft.differ(at, f"the file does not state the address of {section}.listen", _LAB)
+        return
+    (hosts, own_port), (host, port) = host_and_port(str(listen), _PORTS[section]), _advertised(walk, section)
+    if own_port != port or not may_reach(host, list(words_of(hosts)) or [""]):
+        draft.differ(
+            at, f"{section}.listen is {shown(listen)}, but other nodes connect to {shown(advertised)}", _LAB
+        )
+    elif (is_complete or host not in WILDCARDS) and (host in WILDCARDS or machine_of(host) == "localhost"):
+        at = walk.at(section, "connect_address") if advertised else at
+        draft.differ(at, f"{section} advertises {shown(host)}, which other hosts cannot connect to", _LAB)
+
+
+def _record_rules(walk: Walk, node: DraftNode) -> bool:
+    """Record the rules that Patroni writes for the node. Return whether the file has any."""
+    dynamic = [] if live_config(walk.draft) else [("bootstrap", "dcs", "postgresql", "pg_hba")]
+    for path in (("postgresql", "pg_hba"), *dynamic, ("bootstrap", "pg_hba")):
+        if walk.get_unseen(*path):
+            record_rules(walk, path, node.name if path[0] == "postgresql" else None)
+            return True
+    return False
+
+
+def record_rules(walk: Walk, path: tuple[str, ...], node: str | None) -> None:
+    """Record a list of rules as all that a server has. Those of ``bootstrap.pg_hba`` follow initdb's."""
+    at = walk.at(*path)
+    lines = [(at, rule) for rule in _INITDB_RULES] if path == ("bootstrap", "pg_hba") else []
+    lines += [(walk.at(*path, index), str(line)) for index, line in enumerate(walk.items(*path))]
+    walk.draft.hba.append(HbaRules(at, lines, node))
+
+
+def _record_logins(walk: Walk) -> None:
+    def user(role: str) -> str | None:
+        name = walk.get_unseen("postgresql", "authentication", role, "username")
+        return str(name) if name and not is_template(name) else None
+
+    def origin(switch: str) -> LoginOrigin:
+        if parse_bool(walk.get_unseen("postgresql", switch)):
+            return "socket"
+        hosts = words_of(host_and_port(str(walk.get_unseen("postgresql", "listen") or "*"))[0])
+        return "loopback" if {"*", "localhost", "0.0.0.0", "127.0.0.1"} & set(hosts) else "own address"
+
+    draft, database = walk.draft, str(walk.get_unseen("postgresql", "database") or "postgres")
+    draft.logins += [
+        NeededLogin("replication", REPLICATION, user("replication")),
+        NeededLogin("Patroni's own connection", database, user("superuser"), origin("use_unix_socket")),
+        NeededLogin(
+            "Patroni's timeline check", REPLICATION, user("replication"), origin("use_unix_socket_repl")
+        ),
+    ]
+    if draft.settings.get(("patroni", "postgresql", "use_pg_rewind"), [False])[0]:
+        draft.logins.append(NeededLogin("pg_rewind", database, user("rewind") or user("superuser")))

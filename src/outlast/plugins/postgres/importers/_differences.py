@@ -1,0 +1,66 @@
+"""Turns a finished draft's notes, warnings and unknown facts into the differences of its cluster file."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.importers.base import Action, At, shown
+from outlast.history._lab_differences import ENTIRE_FILE, LabDifference
+from outlast.history.wording import plural
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportedFact
+
+_ALIKE_MAX: Final = 30
+"""Differences in one file that have the same reason. A chart's values have hundreds."""
+_DECISIVE_FACTS: Final = {
+    Fact.MANAGER: "the cluster manager is",
+    Fact.SYNC: "the synchronous mode is",
+    Fact.TIMING: "the failover timeouts are",
+}
+
+
+def differences_of(draft: Draft, facts: Sequence[ImportedFact], anywhere: At) -> tuple[LabDifference, ...]:
+    """Return the differences, the decisive ones first. A harmless one that several files repeat comes once."""
+    unique: dict[object, LabDifference] = {}
+    for one in (*draft.differences, *_unknown(facts, anywhere), *_noted(draft, anywhere)):
+        unique.setdefault(one if one.decisive else (one.yours, one.lab), one)
+    return tuple(sorted(_folded(list(unique.values())), key=lambda one: not one.decisive))
+
+
+def _unknown(facts: Sequence[ImportedFact], anywhere: At) -> Iterator[LabDifference]:
+    for fact in facts:
+        if fact.evidence.basis is Basis.UNKNOWN and fact.name in _DECISIVE_FACTS:
+            at, yours = (
+                fact.evidence.at or anywhere,
+                f"{_DECISIVE_FACTS[fact.name]} unknown ({fact.evidence.reason})",
+            )
+            yield LabDifference(file=at.file, line=at.line, yours=yours, lab=f"the lab uses {fact.value}")
+
+
+def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
+    """Yield the warnings, and the notes on other lines. Values are not quoted, because any may hold a secret."""
+    warnings = [(one.at or anywhere, one.text, True) for one in draft.warnings if not one.harmless]
+    warned = {at for at, _, _ in warnings if at.line}
+    notes = [
+        (note.at, note.words, not note.harmless)
+        for note in draft.notes
+        if note.action is not Action.TAKEN and note.at not in warned
+    ]
+    for at, text, decisive in (*warnings, *notes):
+        key = at.key if at.key.replace(".", "").isidentifier() else shown(at.key)
+        yield LabDifference(file=at.file, line=at.line, yours=key or ENTIRE_FILE, lab=text, decisive=decisive)
+
+
+def _folded(differences: Sequence[LabDifference]) -> Iterator[LabDifference]:
+    totals = Counter((one.file, one.lab, one.decisive) for one in differences)
+    seen: Counter[tuple[str, str, bool]] = Counter()
+    for one in differences:
+        kind = one.file, one.lab, one.decisive
+        seen[kind] += 1
+        if seen[kind] == _ALIKE_MAX < totals[kind]:
+            yield replace(one, yours=f"{one.yours} and {plural(totals[kind] - _ALIKE_MAX, 'more setting')}")
+        elif seen[kind] <= _ALIKE_MAX:
+            yield one

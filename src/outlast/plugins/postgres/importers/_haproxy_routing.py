@@ -1,0 +1,118 @@
+"""Compares where the user's HAProxy sends writes with the lab's, which lists and checks every node.
+
+Source: HAProxy configuration manual, "Proxies" and "server and default-server options".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from outlast.config.importers.base import shown
+from outlast.history.wording import joined
+from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, host_and_port, is_address
+from outlast.plugins.postgres.importers.haproxy_file import PATRONI_PORT, Line, Section, Server
+
+_HARMLESS_LINE: Final = re.compile(
+    r"(log(-\S+)?|user|group|uid|gid|chroot|daemon|pidfile|stats|nbthread|cpu-map|ulimit-n|master-worker|node"
+    r"|description|quiet|debug|ca-base|crt-base|ssl-default-\S+|tune\.ssl\S+|errorfile|balance"
+    r"|timeout http-\S+|(no )?option (tcplog|httplog|dontlog\S+|log\S+|forwardfor|http-server-close|http-keep-alive))"
+    r"( .*)?|maxconn \d{3,}"
+)
+_HARMLESS_OPTION: Final = re.compile(r"weight [1-9]\d*|id \d+|enabled |verify none")
+_SAME_CHECK: Final = re.compile(
+    r"http-check (expect status 200|connect( port \d+)?|send( meth (GET|HEAD|OPTIONS))? uri \S+( ver \S+)?( hdr .*)?)"
+)
+_SAME_REQUEST: Final = re.compile(r"(GET|HEAD|OPTIONS)? ?(/.*)?")
+_LAB: Final = "the lab's HAProxy lists and checks every node at its real address"
+
+
+def is_harmless_line(line: Line) -> bool:
+    """Return whether a line only concerns logging, the process, HTTP traffic or a generous limit."""
+    return _HARMLESS_LINE.fullmatch(" ".join(line.words)) is not None
+
+
+def is_harmless_option(option: str, value: str) -> bool:
+    """Return whether a server option leaves the server's state and connections alone."""
+    return _HARMLESS_OPTION.fullmatch(f"{option} {value}") is not None
+
+
+def is_labs_check(line: Line) -> bool:
+    """Return whether an ``http-check`` line does what the lab's health check does."""
+    return _SAME_CHECK.fullmatch(" ".join(line.words)) is not None
+
+
+def compare_servers(
+    draft: Draft, backend: Section, listed: Sequence[tuple[Server, DraftNode]], known: Mapping[str, set[str]]
+) -> None:
+    """Record the nodes that a write backend misses, misaddresses or does not check.
+
+    Args:
+        draft: The cluster so far.
+        backend: The backend for writes.
+        listed: Each of its servers, with the node that it was matched to.
+        known: The names and addresses of each node that another file describes.
+    """
+    reached = [node for _, node in listed]
+    if missing := [
+        node.name for node in draft.nodes if node.hosts and node not in reached and _may_lead(node)
+    ]:
+        draft.differ(backend.at, f"HAProxy does not list {joined(missing)} for writes", _LAB)
+    is_checked = any("check" in server.options for server, _ in listed)
+    for server, node in listed:
+        name, port = shown(server.name), server.port
+        if not _is_host_of(server.database_host, node, known.get(node.name)):
+            draft.differ(
+                server.at,
+                f"HAProxy connects to {shown(server.host)}, which is not {node.name}'s address",
+                _LAB,
+            )
+        elif node.endpoint and port != node.endpoint[1] and not server.is_pooler:
+            draft.differ(server.at, f"HAProxy does not use {node.name}'s port, {node.endpoint[1]}", _LAB)
+        if is_checked and "check" not in server.options:
+            draft.differ(server.at, f"HAProxy does not check {name}", _LAB)
+        elif is_checked and backend.asks_patroni:
+            usual = PATRONI_PORT if PATRONI_PORT in map(backend.check_port, backend.servers) else None
+            if (wanted := node.api_port or usual) and backend.check_port(server) != wanted:
+                draft.differ(server.at, f"HAProxy does not check {name} on Patroni's port, {wanted}", _LAB)
+            if server.option("addr") not in ("", server.database_host):
+                draft.differ(server.at, f"HAProxy checks another address than that of {name}", _LAB)
+
+
+def _may_lead(node: DraftNode) -> bool:
+    return not (node.role == "read-only" or node.priority == 0 or node.tags.get("nofailover") is True)
+
+
+def _is_host_of(host: str, node: DraftNode, known: set[str] | None) -> bool:
+    if not known or machine_of(host) in (machine_of(own.partition(":")[0]) for own in known):
+        return True
+    own = node.endpoint[0] if node.endpoint else next(filter(is_address, sorted(known)), node.name)
+    return may_reach(host, [own])
+
+
+def compare_entry(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:
+    """Record what keeps clients from reaching a write backend as they reach the lab's."""
+    lab = "the lab's HAProxy accepts all clients, on a host of its own"
+    binds = [line for frontend in frontends for line in frontend.lines if line.words[0] == "bind"]
+    if not binds:
+        draft.differ(backend.at, "no bind line leads to HAProxy's backend for writes", lab)
+    hosts = [host_and_port("".join(line.words[1:2]))[0] for line in binds]
+    for line, host in zip(binds, hosts, strict=True):
+        if set(line.words[2:]) - {"v4v6"}:
+            draft.differ(line.at, "this bind line has options", lab)
+        elif all(other not in WILDCARDS and machine_of(other) == "localhost" for other in hosts):
+            draft.differ(line.at, "HAProxy accepts only local connections", lab)
+        elif host not in WILDCARDS and (nodes := nodes_on(draft, host)):
+            draft.differ(line.at, f"HAProxy runs on the same host as {nodes[0].name}", lab)
+    if (
+        (check := backend.check)
+        and check.words[1] == "httpchk"
+        and not _SAME_REQUEST.fullmatch(" ".join(check.words[2:]))
+    ):
+        draft.differ(
+            check.at, "the health check has an unusual method or path", "the lab's check sends OPTIONS"
+        )
+    if backend.asks_patroni and draft.system != "patroni" and check:
+        draft.differ(check.at, "an HTTP service reports each node's role", "the lab uses its own role check")

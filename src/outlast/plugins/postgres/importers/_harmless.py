@@ -1,0 +1,55 @@
+"""The settings that several readers may drop or change without affecting a failover. All others are decisive."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.config.formats.base import Path
+
+_MONITORING: Final = (
+    r"pg_stat_\w+|auto_explain|"
+    r"pg_qualstats|pg_wait_sampling|pg_buffercache|pg_store_plans|pgaudit|powa|bg_mon"
+)
+LIBRARIES: Final = re.compile(_MONITORING)
+"""Preloaded libraries that only observe."""
+
+PARAMETERS: Final = re.compile(
+    # Logs and statistics
+    rf"log_\w+|logging_collector|syslog_\w+|event_source|track_(?!commit)\w+|compute_query_id|({_MONITORING})\.[\w.]+"
+    # Names and file locations
+    r"|cluster_name|data_directory|config_file|ident_file|external_pid_file|stats_temp_directory|unix_socket_\w+"
+    r"|bonjour\w*"
+    # Locale
+    r"|lc_\w+|timezone|datestyle|intervalstyle|default_text_search_config"
+    # Tuning for the hardware
+    r"|\w+_(buffers|mem|cost|io_concurrency)|effective_cache_size|huge_page\w+|max_parallel_\w+|jit\w*"
+    r"|default_statistics_target|default_toast_compression|wal_compression|dynamic_shared_memory_type"
+)
+"""PostgreSQL's parameters, in lower case."""
+
+LOGGING: Final = re.compile(
+    r"log([_-]\w+|file|dir|ging_collector)|syslog\w*|verbose|debug_level|print_timestamp|stats_period"
+)
+"""The settings of a proxy or a manager that concern its log."""
+
+KUBERNETES_HARMLESS: Final = (
+    r"(.*\.)?(metadata|teamId|description|(pod|common)?([lL]abels|[aA]nnotations)|monitoring|metrics|size"
+    r"|(image)?[pP]ull(Policy|Secrets))(\..*)?"
+)
+"""Dotted keys of manifests and Helm values."""
+
+
+def is_harmless_key(key: Path) -> bool:
+    """Return whether the lab may use another value for a key of the cluster file."""
+    if key[:2] == ("postgresql", "parameters"):
+        return PARAMETERS.fullmatch(str(key[-1])) is not None
+    return key[0] in ("user", "database", "ports") or LOGGING.fullmatch(str(key[-1])) is not None
+
+
+def is_password(name: str) -> bool:
+    """Return whether a setting holds a password or names a file of them. The lab generates its own."""
+    return (
+        re.search(r"(pass(word|wd|file)?|authkey|token)(_file|_superuser|_admin|_standby|\d+)?$", name, re.I)
+        is not None
+    )

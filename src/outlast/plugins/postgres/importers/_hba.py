@@ -1,0 +1,202 @@
+"""pg_hba.conf, and whether the user's rules admit the cluster's own connections.
+
+A lab appends rules that admit its entire network. That is harmless only if her rules would have done so too.
+Source: PostgreSQL manual, "The pg_hba.conf File".
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from ipaddress import ip_address
+from typing import Final
+
+from outlast.config.importers.base import At, Source, shown
+from outlast.history.wording import joined
+from outlast.plugins.postgres.importers._records import HbaRules, NeededLogin
+from outlast.plugins.postgres.importers._topology import machine_of, nodes_on
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
+from outlast.plugins.postgres.importers.postgres import TLS_ON, take_hba
+from outlast.plugins.postgres.servers.access import REPLICATOR
+from outlast.plugins.postgres.servers.hba import PASSWORD_METHODS, HbaRule, parse_rule
+
+REPLICATION: Final = "replication"
+_ADDED: Final = "the lab adds rules that admit all of its nodes and clients"
+_RULE: Final = re.compile(r"[ \t]*(local|host(no)?(ssl|gssenc)?)[ \t]+[^\s=]+[ \t]+\S+[ \t]+\S")
+
+_Rules = Sequence[tuple[At, HbaRule]]
+
+
+class HbaImporter:
+    """Reads a pg_hba.conf."""
+
+    name = "pg_hba"
+    rank = 85
+
+    def fits(self, source: Source) -> bool:
+        """It has that name, or starts with a rule and is not a pooler's file."""
+        first = re.search(r"^[ \t]*[^#\s].*", source.text, re.MULTILINE)
+        if re.search("pool|bouncer", source.name):
+            return False
+        return source.name == "pg_hba.conf" or bool(first and _RULE.match(first[0]))
+
+    def read(self, source: Source, draft: Draft) -> None:
+        """Take the rules, as those of the node whose own file is closest."""
+        lines, start, text = [], 0, ""
+        for number, line in enumerate([*source.text.splitlines(), ""], start=1):
+            start, text = start or number, text + line.removesuffix("\\")
+            if not line.endswith("\\"):
+                lines.append((At(source.file, start, "pg_hba"), text))
+                start, text = 0, ""
+        users = (login.user for login in draft.logins if login.database == REPLICATION)
+        take_hba(draft, lines, next(users, None) or REPLICATOR)
+        draft.hba.append(HbaRules(At(source.file, None, ""), lines, _owner(draft, source.file)))
+
+
+def _owner(draft: Draft, file: str) -> str | None:
+    shared = {
+        node.name: len(os.path.commonpath([os.path.realpath(file), os.path.realpath(node.at.file)]))
+        for node in draft.nodes
+    }
+    closest = [name for name, length in shared.items() if length == max(shared.values())]
+    return closest[0] if len(closest) == 1 else None
+
+
+def compare_hba(draft: Draft, at: At) -> None:
+    """Record the connections that the lab admits and the user's rules do not. at: the place if there are no rules."""
+    if not draft.hba:
+        # An image, an operator or a playbook writes rules for its own cluster. Their readers name no logins.
+        is_settled = not draft.logins or draft.is_set("postgresql", "pg_hba")
+        lab = _ADDED if is_settled else f"{_ADDED}; import your pg_hba.conf too"
+        draft.differ(at, "the files do not hold the servers' pg_hba rules", lab, harmless=is_settled)
+        return
+    logins = list(dict.fromkeys(draft.logins))
+    if not any(login.database == REPLICATION for login in logins):
+        logins.append(NeededLogin(REPLICATION, REPLICATION, None))
+    first = draft.hba[0]
+    for stated in draft.hba:
+        rules = list(_parsed(draft, stated))
+        # If only one server's rules are known, they stand for those of all.
+        server = stated.node if len(draft.hba) > 1 else None
+        for login in logins:
+            _check_login(draft, stated.at, rules, login, server)
+        if not (clients := _client_rules(draft, rules)) or all(rule.method == "reject" for rule in clients):
+            draft.differ(stated.at, "no pg_hba rule admits clients from other hosts", _ADDED)
+        if [line for _, line in stated.lines] != [line for _, line in first.lines]:
+            is_alike = clients == _client_rules(draft, list(_parsed(draft, first)))
+            yours = f"the pg_hba rules differ from those in {first.at.file}"
+            draft.differ(
+                stated.at, yours, "every node in the lab gets the rules of all files", harmless=is_alike
+            )
+        _excuse_checked(draft, rules)
+    draft.differ(first.at, "pg_hba", _ADDED, harmless=True)
+
+
+def _parsed(draft: Draft, stated: HbaRules) -> Iterator[tuple[At, HbaRule]]:
+    """Yield the rules that can match. One that does not parse is a difference of its own."""
+    for at, line in stated.lines:
+        with contextlib.suppress(ValueError):
+            rule = parse_rule(line)
+            if rule and rule.kind not in (
+                "hostgssenc",
+                "hostnossl" if TLS_ON in draft.supplied else "hostssl",
+            ):
+                yield at, rule
+
+
+def _check_login(draft: Draft, at: At, rules: _Rules, login: NeededLogin, server: str | None) -> None:
+    fitting = [rule for _, rule in rules if _applies(rule, login)]
+    if login.origin == "socket":
+        is_admitted = bool(fitting) and fitting[0].method in (*PASSWORD_METHODS, "peer", "ident")
+        refused = [] if is_admitted else ["the Unix socket"]
+    elif login.origin == "loopback":
+        first = next((rule for rule in fitting if _has_loopback(rule)), None)
+        refused = [] if first and first.method in PASSWORD_METHODS else ["localhost"]
+    else:
+        is_own = login.origin == "own address"
+        sources = [node for node in draft.nodes if server is None or (node.name == server) == is_own]
+        refused = [
+            node.name for node in sources if not _admits(draft, fitting, node, len(sources), is_own=is_own)
+        ]
+    if refused:
+        role = f" as {shown(login.user)}" if login.user else ""
+        draft.differ(
+            at, f"no pg_hba rule is known to admit {login.purpose}{role} from {joined(refused)}", _ADDED
+        )
+
+
+def _applies(rule: HbaRule, login: NeededLogin) -> bool:
+    databases = {login.database} if login.database == REPLICATION else {login.database, "all"}
+    databases |= {"sameuser"} if login.database == login.user != REPLICATION else set()
+    has_user = login.user is None or bool({login.user, "all"} & set(rule.users))
+    return (
+        (rule.kind == "local") == (login.origin == "socket")
+        and has_user
+        and bool(databases & set(rule.databases))
+    )
+
+
+def _admits(draft: Draft, rules: Sequence[HbaRule], node: DraftNode, count: int, *, is_own: bool) -> bool:
+    """Return whether the first rule that matches a node accepts its password.
+
+    If the node's address is not in the files, the rules must at least have room for ``count`` addresses.
+    """
+    room = 0
+    for rule in rules:
+        if isinstance(rule.address, str):
+            matches = rule.address in ("all", "samenet", "samehost" if is_own else "all") or (
+                any(host.endswith(rule.address) for host in node.hosts)
+                if rule.address.startswith(".")
+                else node in nodes_on(draft, rule.address)
+            )
+        elif node.address is not None:
+            matches = ip_address(node.address) in rule.address
+        elif node in nodes_on(draft, "localhost") and _has_loopback(rule):
+            matches = True
+        elif rule.address.version == 4 and not rule.address.is_loopback:
+            room += rule.address.num_addresses
+            matches = room >= count or rule.method not in PASSWORD_METHODS
+        else:
+            matches = False
+        if matches:
+            return rule.method in PASSWORD_METHODS
+    return False
+
+
+def _has_loopback(rule: HbaRule) -> bool:
+    if isinstance(rule.address, str):
+        return rule.address in ("all", "samehost", "samenet", "localhost")
+    return ip_address("127.0.0.1") in rule.address
+
+
+def _is_local(rule: HbaRule) -> bool:
+    if isinstance(rule.address, str):
+        return rule.address == "samehost" or machine_of(rule.address) == "localhost"
+    return rule.address.is_loopback
+
+
+def _client_rules(draft: Draft, rules: _Rules) -> list[HbaRule]:
+    """Return the rules for ordinary connections from hosts other than the nodes."""
+    own = {f"{node.address}/32" for node in draft.nodes} | {
+        host for node in draft.nodes for host in node.hosts
+    }
+    return [
+        rule
+        for _, rule in rules
+        if not _is_local(rule) and rule.databases != [REPLICATION] and str(rule.address) not in own
+    ]
+
+
+def _excuse_checked(draft: Draft, rules: _Rules) -> None:
+    """Mark the dropped rules that cannot affect a client as harmless. Their effect on the nodes was checked."""
+    checked = {
+        at
+        for index, (at, rule) in enumerate(rules)
+        if _is_local(rule)
+        or rule.databases == [REPLICATION]
+        or all(later.method == "reject" for later in _client_rules(draft, rules[index:]))
+    }
+    draft.notes[:] = [replace(note, harmless=True) if note.at in checked else note for note in draft.notes]

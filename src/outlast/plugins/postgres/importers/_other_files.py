@@ -1,0 +1,145 @@
+"""The files beside a cluster's configuration: which of a directory are read, and what becomes of the others."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from outlast.config.importers.base import At, Source
+from outlast.config.importers.registry import importer_of
+from outlast.errors import ConfigError
+from outlast.plugins.postgres.importers.draft import Draft
+
+_ENTRIES_MAX: Final = 5000
+_COMPOSE_FILE: Final = re.compile(r"(docker-)?compose\.ya?ml")
+_READABLE: Final = ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini", ".env", ".service")
+_NOT_CONFIGURATION: Final = re.compile(
+    r"(readme|license|licence|notice|changelog).*|.*~"
+    r"|.*\.(md|rst|txt|html|xml|pdf|png|jpe?g|gif|svg|log|out|err|bak|old|orig|rej|patch|diff|sample|example|dpkg-\w+)"
+)
+"""Documents, reports and backup copies. A README may quote a configuration, and a backup has an old one."""
+_OWN_FILE: Final = re.compile(r'^(system|timeline|workload)\s*:|"(verdict|facts)":', re.MULTILINE)
+_CREDENTIALS: Final = re.compile(
+    r"userlist.*|pcp\.conf|pool_passwd|\.?pgpass|\.?pcppass|.*\.(pem|crt|key|csr)"
+)
+_PROGRAMS: Final = {
+    r"vrrp_instance": (
+        "keepalived moves a virtual IP",
+        "the lab does not run keepalived, and has no virtual IP",
+    ),
+    r"trigger-key|VIP_KEY": (
+        "vip-manager moves a virtual IP",
+        "the lab does not run it, and has no virtual IP",
+    ),
+    r"^\[Service\]": ("a systemd unit", "the lab starts its programs itself, without the unit's settings"),
+    r"\A#!": ("a script", "the lab does not run it"),
+}
+_READ_BY_INVENTORY: Final = ("group_vars", "host_vars")
+
+
+@dataclass(frozen=True, slots=True)
+class FoundFiles:
+    """The files that some arguments stand for. unread: the others in their directories, each with a reason or ""."""
+
+    read: list[str] = field(default_factory=list)
+    unread: dict[str, str] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
+
+
+def format_of(file: str) -> str | None:
+    """Return the name of the importer that recognises a file, or None."""
+    try:
+        return importer_of(Source.read(file), None).name
+    except ConfigError:
+        return None
+
+
+def find_files(arguments: Sequence[str]) -> FoundFiles:
+    """Return the files, with those of each directory in its place. Raises ConfigError."""
+    found = FoundFiles()
+    for argument in arguments:
+        if not os.path.isdir(argument):  # noqa: PTH112 - pathlib raises for a path that is too long
+            found.read.append(argument)
+            continue
+        read = _sort_directory(Path(argument), found.unread)
+        if not read:
+            raise ConfigError(
+                "the directory contains no configuration file that Outlast recognises",
+                file=argument,
+                hint="specify the files, such as patroni.yml",
+            )
+        found.read.extend(map(str, read))
+        names = ", ".join(str(path.relative_to(argument)) for path in read)
+        found.warnings.append(f"{argument}: only these files were read: {names}")
+    return found
+
+
+def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
+    """Return the files to read, and add the others to unread."""
+    read: list[Path] = []
+    on_top: set[str] = set()
+    for path in _files_below(root):
+        if path.parent == root and _COMPOSE_FILE.fullmatch(path.name):
+            return [path]  # it names the files that it uses
+        if _NOT_CONFIGURATION.fullmatch(path.name.lower()):
+            continue
+        if path.is_dir() or not Path(os.path.realpath(path)).is_relative_to(root.resolve()):
+            unread[str(path)] = "the link was not followed; name it as an argument to import it"
+        elif not (kind := format_of(str(path)) if path.suffix in _READABLE else None):
+            unread[str(path)] = ""
+        elif path.parent != root and kind in on_top:
+            unread[str(path)] = "it may belong to another cluster; name it as an argument to import it"
+        else:
+            read.append(path)
+            on_top |= {kind} if path.parent == root else set()
+    return read
+
+
+def _files_below(root: Path) -> Iterator[Path]:
+    """Yield the files and links below a directory, the closest first and a Compose file before all."""
+    directories, count = [root], 0
+    for directory in directories:
+        try:
+            entries = sorted(
+                directory.iterdir(), key=lambda path: (not _COMPOSE_FILE.fullmatch(path.name), path)
+            )
+        except OSError as error:
+            raise ConfigError(f"cannot read the directory: {error.strerror}", file=str(directory)) from error
+        if (count := count + len(entries)) > _ENTRIES_MAX:
+            raise ConfigError(
+                f"the directory has more than {_ENTRIES_MAX:,} files",
+                file=str(root),
+                hint="specify the files to import",
+            )
+        for path in entries:
+            if path.name.startswith(".") or path.name in _READ_BY_INVENTORY:
+                continue
+            if path.is_dir() and not path.is_symlink():
+                directories.append(path)
+            else:
+                yield path
+
+
+def note_unread(draft: Draft, file: str, reason: str = "") -> None:
+    """Record a file that no importer reads as a difference, unless another file includes it or it is Outlast's own."""
+    at, text = At(file, None, ""), ""
+    if os.path.realpath(file) in draft.included:
+        return
+    if _CREDENTIALS.fullmatch(Path(file).name.lower()):
+        draft.differ(at, "passwords or keys", "the lab generates its own", harmless=True)
+        return
+    try:
+        text = "" if reason else Source.read(file).text
+    except ConfigError as error:
+        reason = error.reason
+    if not reason and (_OWN_FILE.search(text) or not re.search(r"^[ \t]*[^#\s]", text, re.MULTILINE)):
+        return
+    for pattern, (yours, lab) in _PROGRAMS.items():
+        if match := re.search(pattern, text, re.MULTILINE):
+            draft.differ(At(file, text.count("\n", 0, match.start()) + 1, ""), yours, lab)
+            return
+    draft.differ(at, "this file was not read", reason or "Outlast does not import this kind of file")

@@ -1,0 +1,41 @@
+"""What readers record for the checks that compare files with each other."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At
+
+LoginOrigin = Literal["peer", "own address", "loopback", "socket"]
+
+
+@dataclass(frozen=True, slots=True)
+class FileCopy:
+    """What one node's copy of a file states, by key."""
+
+    at: At
+    values: dict[Path, tuple[JsonValue, At]] = field(default_factory=dict, repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class HbaRules:
+    """All pg_hba rules of a server, in order. node: its name, or None if any node may have these rules."""
+
+    at: At
+    lines: Sequence[tuple[At, str]]
+    node: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class NeededLogin:
+    """A connection that every server must accept. user: None if no file names it. purpose: such as "replication"."""
+
+    purpose: str
+    database: str
+    user: str | None
+    origin: LoginOrigin = "peer"

@@ -1,0 +1,113 @@
+"""Finds the differences that no single line shows: shared hosts, nodes that disagree, and what the lab adds."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.importers.base import At, shown
+from outlast.history.wording import joined, plural
+from outlast.plugins.postgres.importers._harmless import is_harmless_key
+from outlast.plugins.postgres.importers._records import FileCopy
+from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.walk import switch
+from outlast.plugins.postgres.section import POSTGRESQL
+
+WILDCARDS: Final = ("", "*", "0.0.0.0", "::")
+
+
+def machine_of(host: str) -> str:
+    """Return one spelling for the names of a machine: its address, its name without the domain, or ``localhost``."""
+    if host in LOOPBACK or host.startswith("127."):
+        return "localhost"
+    return host if is_address(host) else host.partition(".")[0].lower()
+
+
+def nodes_on(draft: Draft, host: str) -> list[DraftNode]:
+    """Return the nodes that run on a host."""
+    wanted = machine_of(host)
+    return [
+        node for node in draft.nodes if any(machine_of(own.partition(":")[0]) == wanted for own in node.hosts)
+    ]
+
+
+def may_reach(host: str, listening: Sequence[str]) -> bool:
+    """Return whether a server that listens on these addresses may be reachable as host. No name is resolved."""
+    wanted = machine_of(host)
+    return any(
+        own in WILDCARDS
+        or machine_of(own) == wanted
+        or ("localhost" not in (wanted, machine_of(own)) and is_address(own) != is_address(host))
+        for own in listening
+    )
+
+
+def compare_topology(draft: Draft, spec: ClusterSpec, at: At) -> None:
+    """Record how the finished cluster differs from the files. at: the place for what no file mentions."""
+    compare_placement(draft)
+    if spec.traits.dcs and not draft.dcs:
+        lab = f"the lab runs {plural(len(spec.dcs), 'etcd member')}; set their number with --set dcs=N"
+        draft.differ(at, "the files list no DCS members", lab, harmless=draft.is_set("dcs"))
+    for copies in draft.copies.values():
+        _compare_copies(draft, copies)
+    if spec.system == "streaming":
+        draft.differ(at, "the files name no program that promotes a standby", "Outlast performs the failover")
+    _compare_rewind(draft, spec, at)
+    for name in ("shared_buffers", "max_wal_senders", "max_replication_slots"):
+        if ("postgresql", "parameters", name) not in draft.settings:
+            draft.differ(at, f"{name} is not set", "the lab uses Outlast's default", harmless=True)
+
+
+def _compare_rewind(draft: Draft, spec: ClusterSpec, at: At) -> None:
+    """pg_rewind needs wal_log_hints or data checksums, and the lab has both unless a file says otherwise."""
+    if spec.checksums and (("checksums",) in draft.settings or draft.is_set("checksums")):
+        return
+    is_managed = spec.system in ("patroni", "pg_auto_failover")  # they turn wal_log_hints on
+    hints = switch(POSTGRESQL.of(spec).parameters.get("wal_log_hints", is_managed or None))
+    if hints is None:
+        draft.differ(at, "no file turns on wal_log_hints", "the lab turns it on, so that pg_rewind works")
+    elif spec.checksums:
+        draft.differ(at, "no file turns on data checksums", "the lab has them", harmless=hints is True)
+
+
+def compare_placement(draft: Draft) -> None:
+    """Record the nodes and DCS members that share a host. In a lab, each has its own."""
+    sharing: dict[str, list[DraftNode]] = {}
+    for node in draft.nodes:
+        listed = [host.rpartition(":")[0] for host in sorted(node.hosts) if host.count(":") == 1]
+        host = node.endpoint[0] if node.endpoint else "".join(listed[:1])
+        if host not in WILDCARDS:
+            sharing.setdefault("localhost" if host in LOOPBACK else host, []).append(node)
+    for host, nodes in sharing.items():
+        if len(nodes) > 1:
+            yours = f"{joined([node.name for node in nodes])} share the host {shown(host)}"
+            draft.differ(nodes[1].at, yours, "each has its own host in the lab, so they do not fail together")
+    hosts = [member.rpartition(":")[0] for member in draft.dcs]
+    lab = "each etcd member has its own host in the lab, so they do not fail together"
+    for at in list(draft.dcs.values())[:1]:
+        if shared := [
+            node.name for node in draft.nodes if any(node in nodes_on(draft, host) for host in hosts)
+        ]:
+            draft.differ(
+                at, f"the DCS runs on the same {'hosts' if shared[1:] else 'host'} as {joined(shared)}", lab
+            )
+        elif len(set(hosts)) < len(hosts) or "localhost" in hosts:
+            draft.differ(at, "DCS members share a host with each other or with a node", lab)
+
+
+def _compare_copies(draft: Draft, copies: Sequence[FileCopy]) -> None:
+    """Record each key on which the nodes' files disagree. A lab configures all nodes alike."""
+    for key in dict.fromkeys(key for copy in copies for key in copy.values):
+        if key in draft.disputed or draft.is_set(*map(str, key)):
+            continue
+        value, first = next(copy.values[key] for copy in copies if key in copy.values)
+        for copy in copies:
+            if key not in copy.values:
+                at, yours = copy.at, f"{first.key} is set in {first.file}, but not here"
+            elif str(switch(copy.values[key][0])) != str(switch(value)):
+                at = copy.values[key][1]
+                yours = f"{at.key} differs from that in {first.file}"
+            else:
+                continue
+            draft.differ(at, yours, "the lab uses one value everywhere", harmless=is_harmless_key(key))
