@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clock import now_ns, seconds_until
-from outlast.history.op import Outcome
+from outlast.history.op import NEVER, Outcome
 from outlast.history.recorder import Recorder
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS
@@ -39,7 +39,7 @@ class ProtocolWorker:
             first_process=config.first_process,
         )
         self._calls = [self._stream(index) for index in range(config.processes)]
-        self._turns: deque[asyncio.Future[None]] = deque()
+        self._turns: deque[asyncio.Future[int]] = deque()
         self._busy = 0
         self._ready = 0
         self._last_error = "no client is connected"
@@ -92,6 +92,7 @@ class ProtocolWorker:
     async def _client(self, number: int) -> None:
         config, client = self._config, self._clients[number]
         pause_s = config.retry_min_s
+        down_ns = NEVER  # since when it has had no connection, until its next op
         while not self._stopped:
             try:
                 async with asyncio.timeout(config.connect_timeout_s):
@@ -106,8 +107,9 @@ class ProtocolWorker:
                 continue
             self._ready += 1
             try:
-                while await self._my_turn():
-                    reply = await self._op(number, client)
+                while (due_ns := await self._my_turn()) is not None:
+                    reply = await self._op(number, client, min(now_ns(), max(due_ns, down_ns)))
+                    down_ns = NEVER if reply.keep else now_ns() + 1
                     if reply.outcome is Outcome.OK:
                         pause_s = config.retry_min_s
                     if not reply.keep:
@@ -119,13 +121,13 @@ class ProtocolWorker:
                 await close_client(client)
             await asyncio.sleep(config.retry_min_s * self._rng.uniform(0.5, 1.0))
 
-    async def _my_turn(self) -> bool:
-        """Wait until an op is due for this client; False once the load is over."""
+    async def _my_turn(self) -> int | None:
+        """Wait for this client's next op. Return when it was due if it had to wait, else NEVER; None at the end."""
         if self._config.rate_per_s is None:
             await asyncio.sleep(seconds_until(self._config.start_ns))
         if self._over() or self._config.rate_per_s is None:
-            return not self._over()
-        turn = asyncio.get_running_loop().create_future()
+            return None if self._over() else NEVER
+        turn: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._turns.append(turn)
         try:
             await turn
@@ -134,13 +136,13 @@ class ProtocolWorker:
                 self._turns.remove(turn)
             if not self._over():
                 raise
-        return not self._over()
+        return None if self._over() else turn.result()
 
-    async def _op(self, number: int, client: ProtocolClient) -> Reply:
+    async def _op(self, number: int, client: ProtocolClient, at_ns: int) -> Reply:
         self._busy += 1
         try:
             call = next(self._calls[number])
-            self._invoke(number, call, now_ns())
+            self._invoke(number, call, at_ns)
             reply = Reply(Outcome.INFO, error="still in progress when the workload stopped", keep=False)
             try:
                 async with asyncio.timeout(self._config.query_timeout_s):
@@ -166,19 +168,20 @@ class ProtocolWorker:
         while not self._ready and not self._over():  # noqa: ASYNC110
             await asyncio.sleep(_TICK_S)
         start_ns = max(config.start_ns, now_ns())
-        count = 0
+        count, waited = 0, -1
         while not self._over():
             due_ns = start_ns + int(count * NS_PER_S / rate_per_s)
             if due_ns > now_ns():
                 await asyncio.sleep(min(STOP_POLL_S, seconds_until(due_ns)))
                 continue
             if self._turns:
-                self._turns.popleft().set_result(None)
+                self._turns.popleft().set_result(due_ns if waited == count else NEVER)
             elif now_ns() - due_ns > late_max_ns:
                 if self._busy:
                     self._last_error = "every client is busy"
                 self._record_not_sent(config.clients, due_ns)
             else:
+                waited = count
                 await asyncio.sleep(0.001)
                 continue
             count += 1

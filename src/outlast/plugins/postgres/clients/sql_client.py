@@ -80,7 +80,8 @@ class SqlClient:
     index: its number in the recorder. deadline_ns: when WAITING or PAUSED ends and CONNECTING, PREPARING and
     BUSY have lasted too long. failures: rounds or ops that failed since the last success. committed_locally,
     rows, error: what the open op was answered with so far. last_error: why it is not connected. refused: all
-    hosts were tried in vain and it waits to try again.
+    hosts were tried in vain and it waits to try again. down_ns: since when only the loss of its connection has kept it
+    from sending, or 0.
     """
 
     __slots__ = (
@@ -95,6 +96,7 @@ class SqlClient:
         "calls",
         "committed_locally",
         "deadline_ns",
+        "down_ns",
         "error",
         "failures",
         "index",
@@ -117,7 +119,7 @@ class SqlClient:
         self.index = index
         self.calls = calls
         self.state = ClientState.WAITING
-        self.deadline_ns = 0
+        self.deadline_ns = self.down_ns = 0
         self.pgconn: pq.abc.PGconn | None = None
         self._fd = -1
         self.rows: pq.abc.PGresult | None = None
@@ -201,6 +203,8 @@ class SqlClient:
         """Drop the connection and turn to the next host, after a pause once all hosts were tried."""
         self.last_error = " ".join(reason.split())
         was_connecting = self.state in (ClientState.CONNECTING, ClientState.PREPARING)
+        if not was_connecting and not self.down_ns:
+            self.down_ns = max(now_ns + 1, self.deadline_ns if self.state == ClientState.PAUSED else 0)
         self.drop()
         self._turn += 1
         self._tried += 1

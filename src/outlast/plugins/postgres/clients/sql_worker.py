@@ -9,7 +9,9 @@ committed locally only.
 Open loop: op k is due at start + k / rate, whatever became of earlier ones, and goes to a client that is
 free. One that no client could send late_max_s after it was due is recorded as failed, "not sent", at its due
 time, so an outage shows in the availability in full and is not followed by a burst. The clock of an op that
-is sent starts when it is sent. Closed loop: each client sends its next op when the last one has ended; a
+is sent starts when it is sent, or when it was due if it had to wait for a connection.
+
+Closed loop: each client sends its next op when the last one has ended; a
 client that cannot connect, or is refused, makes one failed op of each attempt.
 """
 
@@ -91,6 +93,7 @@ class SqlWorker:
         self._stop_ns = config.stop_ns or NEVER
         self._tick_ns = 0  # the deadlines are not checked again before this
         self._due_count = 0
+        self._is_behind = False  # an op is due, and no client was free for it
 
     def _calls(self, workload: Workload, index: int) -> Iterator[Invocation]:
         process = self._config.first_process + index
@@ -142,7 +145,7 @@ class SqlWorker:
             self._back_to_back = not self._pause_ns
             waiting, self._idle = self._idle, deque()
             for client in waiting:
-                self._send(client, now_ns())
+                self._send_waiting(client, NEVER)
 
     def _drain(self) -> None:
         """Let open ops end, for a bounded time."""
@@ -271,7 +274,7 @@ class SqlWorker:
         client.state = _IDLE
         client.deadline_ns = NEVER
         if self._sending and self._config.rate_per_s is None:
-            self._send(client, now_ns())
+            self._send_waiting(client, 0 if self._pause_ns else NEVER)
         else:
             self._idle.append(client)
 
@@ -334,13 +337,23 @@ class SqlWorker:
         late_max_ns = int(self._config.late_max_s * NS_PER_S)
         while (due_ns := start_ns + self._due_ns(rate_per_s)) <= now:
             if self._idle:
-                self._send(self._idle.popleft(), now_ns())
+                self._send_waiting(self._idle.popleft(), due_ns if self._is_behind else NEVER)
             elif now - due_ns > late_max_ns:
                 self._record_not_sent(due_ns)
             else:
+                self._is_behind = True
                 return max(due_ns + late_max_ns + 1, now + TICK_NS)
             self._due_count += 1
+        self._is_behind = False
         return due_ns
+
+    def _send_waiting(self, client: SqlClient, due_ns: int) -> None:
+        """Send an op. Its wait for a connection since due_ns is part of it; a delay of this process is not."""
+        now = now_ns()
+        at_ns, client.down_ns = min(now, max(due_ns, client.down_ns or now)), 0
+        self._send(client, at_ns)
+        if client.state is _BUSY:
+            client.deadline_ns = now + self._timeout_ns
 
     def _due_ns(self, rate_per_s: float) -> int:
         """Return when the next op is due, ns since the start."""
@@ -354,7 +367,7 @@ class SqlWorker:
 
         In a rhythm of bursts the last ones of a burst wait for the first: those are not late yet.
         """
-        if self._paced is not None:
+        if self._paced is not None and any(client.state is _BUSY for client in self._clients):
             until_ns -= int(self._config.late_max_s * NS_PER_S)
         while (due_ns := start_ns + self._due_ns(rate_per_s)) < until_ns:
             self._record_not_sent(due_ns)
@@ -370,6 +383,8 @@ class SqlWorker:
         )
 
     def _record_refused(self, client: SqlClient, now: int) -> None:
-        self._invoke(client.index, next(client.calls), now)
+        at_ns = min(now, client.down_ns) if self._pause_ns and client.down_ns else now
+        client.down_ns = 0
+        self._invoke(client.index, next(client.calls), at_ns)
         tag = self._recorder.tag(Outcome.FAIL, error=f"not sent: {client.last_error}")
         self._recorder.complete(client.index, tag, 0, now + 1)

@@ -9,6 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from outlast.checkers.availability._connections import longest_connect_gap
 from outlast.checkers.availability.outage import longest_gap
 from outlast.checkers.availability.windows import fault_windows, outside
 from outlast.checkers.base import Evidence, Finding, Verdict
@@ -61,6 +62,7 @@ class FailoverFigures:
     outage_s: float | None
     catch_up_s: float | None
     evidence: str
+    connect_outage_s: float | None = None
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is stored and printed."""
@@ -71,6 +73,7 @@ class FailoverFigures:
             "done": self.done,
             "promoted_s": self.promoted_s,
             "outage_s": self.outage_s,
+            "connect_outage_s": self.connect_outage_s,
             "catch_up_s": self.catch_up_s,
             "evidence": self.evidence,
         }
@@ -135,6 +138,7 @@ def failover_figures(history: History) -> tuple[FailoverFigures, ...]:
     for fault, end_ns in zip(history.faults, ends, strict=False):  # without faults there is one end too many
         part = replace(history, faults=(fault,), end_ns=max(end_ns, fault.started_ns + 1))
         gap = longest_gap(part, INSERT) if len(acked(history.ops, INSERT)) else None
+        connect_gap = longest_connect_gap(part)
         caught_up_ns = fault.healed_ns
         figures.append(
             FailoverFigures(
@@ -150,6 +154,7 @@ def failover_figures(history: History) -> tuple[FailoverFigures, ...]:
                 if caught_up_ns is None
                 else round((caught_up_ns - fault.started_ns) / NS_PER_S, 3),
                 evidence=fault.evidence,
+                connect_outage_s=None if connect_gap is None else round(connect_gap.seconds, 3),
             )
         )
     return tuple(figures)

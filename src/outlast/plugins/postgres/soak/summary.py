@@ -146,6 +146,11 @@ def figure_lines(measured: SoakFigures) -> list[str]:
         f"Failover at {failover.at_s} s, {failover.source} to {failover.to}: "
         f"led after {_seconds(failover.promoted_s)}, outage {_seconds(failover.outage_s)}, "
         f"caught up after {_seconds(failover.catch_up_s)}"
+        + (
+            f", new connections down for {_seconds(failover.connect_outage_s)}"
+            if failover.connect_outage_s
+            else ""
+        )
         for failover in measured.failovers
     ]
     for which, latency in (("without", measured.without_reads), ("with", measured.with_reads)):
