@@ -191,3 +191,12 @@ def test_the_exporter_imports_little() -> None:
     )
     heavy = {"numpy", "nanoarrow", "arro3", "pydantic", "click", "rich", "ruamel", "scipy", "patroni"}
     assert not heavy & {name.split(".")[0] for name in done.stdout.split()}
+
+
+def test_the_counters_of_the_primary_do_not_jump_at_a_failover() -> None:
+    made = state()
+    put(made, "a", None)
+    for inserted in (18_000, 18_020):
+        put(made, "b", replace(SAMPLE, timeline=2, inserted=inserted))
+        made.follow(20 * S)
+    assert f"outlast_writable_inserts_total {SAMPLE.inserted + 20}.0" in exposition(made).decode()

@@ -165,7 +165,7 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
                      [((), getattr(sample, field))])  # fmt: skip
     for name, field, about in _COUNTERS:
         yield _counter(f"outlast_writable_{name}", f"{about} (primary only)", none,
-                       [((), getattr(sample, field))])  # fmt: skip
+                       [((), state.primary_total(field))])  # fmt: skip
 
 
 def _managers(state: LabSamples) -> Iterator[Metric]:

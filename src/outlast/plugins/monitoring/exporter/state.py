@@ -12,6 +12,15 @@ from outlast.history.live import Live
 from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
 from outlast.plugins.monitoring.exporter.sample import NodeSample, StandbySample
 
+_COUNTED: Final = (
+    "inserted",
+    "updated",
+    "deleted",
+    "committed",
+    "rolled_back",
+    "sequential_scans",
+    "rows_read",
+)
 POSITIONS_MAX: Final = 900
 """How many of the writable node's positions are remembered; at one a second the lag is known up to 15 minutes."""
 
@@ -89,6 +98,8 @@ class LabSamples:
     changes: int = 0
     _positions: deque[tuple[int, int]] = field(default_factory=lambda: deque(maxlen=POSITIONS_MAX))
     _timeline: int = 0
+    _last_sample: NodeSample | None = None
+    _offsets: dict[str, float] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.nodes = {target.name: NodeSamples(target) for target in self.config.nodes}
@@ -108,6 +119,11 @@ class LabSamples:
             return
         sample = there[0].sample
         assert sample is not None
+        for name in _COUNTED if self._last_sample else ():
+            fall = (getattr(self._last_sample, name) or 0) - (getattr(sample, name) or 0)
+            if fall > 0 or self.writable != self.followed:
+                self._offsets[name] = self._offsets.get(name, 0) + fall
+        self._last_sample = sample
         if self.writable != self.followed or sample.timeline != self._timeline:
             self.changes += self.writable != self.followed and self.followed is not None
             self.followed, self.followed_since_ns, self._timeline = self.writable, at_ns, sample.timeline
@@ -116,6 +132,11 @@ class LabSamples:
                 self._positions.pop()
         if not self._positions or sample.lsn > self._positions[-1][1]:
             self._positions.append((at_ns, sample.lsn))
+
+    def primary_total(self, counter: str) -> float | None:
+        """Return a counter that continues from one primary to the next. A jump would show as a spike in its rate."""
+        value: float | None = getattr(self._last_sample, counter, None)
+        return None if value is None else value + self._offsets.get(counter, 0)
 
     def lag(self, node: str, at_ns: int) -> LagSample | None:
         """Return a standby's lag; None for the writable node and for one that was never seen.
