@@ -17,6 +17,7 @@ from nanoarrow.ipc import InputStream
 
 from outlast.errors import HistoryError
 from outlast.history import arrow
+from outlast.history._server_names import node_named
 from outlast.history.op import NEVER, Ops, Outcome, event_positions
 from outlast.history.recorder import COLUMNS, ROW_COLUMNS
 from outlast.history.tail import NAMES_FILE, OPS_FILE, TAIL_FILE, Half, Rows, Tail, open_tail
@@ -267,7 +268,9 @@ def _names(path: Path) -> _Names:
                 names.functions.append(str(entry["f"]))
             else:
                 outcome, node, timeline, error = entry["tag"]
-                names.tags.append((int(outcome), str(node), int(timeline), str(error)))
+                names.tags.append(
+                    (int(outcome), node_named(path.parent.parent, str(node)), int(timeline), str(error))
+                )
         except (ValueError, KeyError, TypeError) as error:
             raise HistoryError(
                 f"invalid entry in the recording's name table: {error}", file=str(path), line=number

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from outlast.errors import ConfigError
+from outlast.history._server_names import STARTED_AT
 from outlast.units import NS_PER_S
 
 CLIENT_HOST: Final = "client-1"
@@ -104,14 +105,19 @@ class WorkerConfig:
     def node_name(self, served_by: str) -> str:
         """Return the name of the node that answered with its name or address. It may read ``nodes_file``.
 
-        An address that the file lacks gives "": taken for a name, it would look like a second writer.
+        An unknown address gives the start time that follows it, from which readers of the recording find the name.
+        Taken for a name, the address would look like a second writer.
         """
-        if not self.nodes_file or served_by in self.nodes.values():
-            return self.nodes.get(served_by, served_by)
+        if served_by in self.nodes.values():
+            return served_by
+        address, mark, started = served_by.partition(STARTED_AT)
+        unknown = mark + started
+        if not self.nodes_file:
+            return self.nodes.get(address, unknown if unknown and self.nodes else address)
         try:
-            return str(json.loads(Path(self.nodes_file).read_text(encoding="utf-8")).get(served_by, ""))
+            return str(json.loads(Path(self.nodes_file).read_text(encoding="utf-8")).get(address, unknown))
         except (OSError, ValueError):
-            return ""
+            return unknown
 
     def password(self, user: str) -> str:
         """Return the password of one of the lab's users, from ``passfile``. Raises ConfigError if it has none."""

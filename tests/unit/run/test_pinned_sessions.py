@@ -55,16 +55,14 @@ def test_default_sessions_never_read_from_a_standby(name: str, needs_primary: bo
     assert ["read-write" in one.dsn for one in sessions] == [needs_primary] * 3
 
 
-@pytest.mark.parametrize("limit", [4, 200])
+@pytest.mark.parametrize("limit", [1, 4, 200])
 @pytest.mark.parametrize("clients", [8, {"pinned": "on"}])
 def test_pinned_sessions_count_towards_the_rate_limit(limit: int, clients: object, tmp_path: Path) -> None:
     cluster = cluster_of(PinningCluster, tmp_path, limits={"rate": f"{limit}/s"})
     drill = cluster.restrict(DrillSpec(name="d", workload={"append": {"clients": clients}}))
-    assert (
-        0.85 * limit
-        <= sum(one.rate_per_s for one in workers(cluster, drill.workload["append"]))
-        <= limit + 1e-9
-    )
+    configs = workers(cluster, drill.workload["append"])
+    total = sum(one.rate_per_s for one in configs) + 1 / configs[0].probe_period_s
+    assert 0.85 * limit <= total <= limit + 1e-9
 
 
 def test_an_address_is_named_after_the_node_that_has_it_now(tmp_path: Path) -> None:

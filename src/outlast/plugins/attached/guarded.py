@@ -81,8 +81,11 @@ class AttachedCluster(AttachedServers):
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Return a worker's settings for the user's own passwords, and perhaps for a pooler."""
+        from outlast.plugins.attached.safety_limits import _probe_rate_per_s
+
         return replace(
             config,
+            probe_period_s=1 / _probe_rate_per_s(self.attached),
             passfile="",
             nodes=self._node_names,
             prepared=not self.attached.clients,

@@ -15,12 +15,15 @@ import psycopg
 from outlast.clock import now_ns
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.errors import AbortedError, UnavailableError
+from outlast.history._connections import ConnectionWatch
+from outlast.history._server_names import note_servers
 from outlast.history.reading import live_counts
 from outlast.pace import scaled
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
 from outlast.plugins.postgres.clients.sql_load import pinned_rate_per_s
+from outlast.plugins.postgres.servers.dsn import _SERVER_START
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
 from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, Paced
 from outlast.run.load import is_probe_name
@@ -39,7 +42,7 @@ MB: Final = 1024**2
 def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = None) -> DrillSpec:
     """Return the drill with no workload faster than limits.rate. Raises UnavailableError for one that may not run.
 
-    cluster: if given, the clients that are pinned to its nodes count towards the rate.
+    cluster: if given, the connection probe and the clients that are pinned to its nodes count towards the rate.
     """
     attached.require("load")
     limits = attached.limits
@@ -66,7 +69,11 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
                 f"the workload {name} controls its own rate, so limits.rate cannot be enforced"
             )
         wanted = spec.rate_per_s or (workload.rate_per_s if isinstance(workload, Paced) else None)
-        most = limits.rate_per_s if cluster is None else _rate_beside_pinned(spec, cluster, limits.rate_per_s)
+        most = limits.rate_per_s
+        if cluster is not None:
+            most = _rate_beside_pinned(
+                spec, cluster, most - (_probe_rate_per_s(attached) if spec.clients.follow else 0)
+            )
         if wanted is None or wanted > most:
             workloads[name] = replace(spec, rate_per_s=most)
     if key := needs_restrictions(drill):
@@ -75,6 +82,11 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
             hint="run this drill in a lab; on an attached cluster, every fault must be healed before the run ends",
         )
     return replace(drill, workload=workloads)
+
+
+def _probe_rate_per_s(attached: AttachedSpec) -> float:
+    """Return how often the connection probe may commit: once a second, but at most at half of limits.rate."""
+    return 1.0 if attached.limits.rate_per_s is None else min(1.0, attached.limits.rate_per_s / 2)
 
 
 def _rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> float:
@@ -98,6 +110,7 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
     for task in done:
         task.result()
     _check_tunnels(cluster, began_ns)
+    await _sample(cluster, recordings)  # a server may have restarted since the last sample
 
 
 async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:
@@ -116,14 +129,17 @@ def _check_tunnels(cluster: AttachedServers, since_ns: int) -> None:
 
 async def _watch(cluster: AttachedServers, recordings: Path) -> None:
     limits, abort_when = cluster.attached.limits, cluster.attached.abort_when
+    probe = ConnectionWatch(recordings.parent)
     while True:
         counts = live_counts(recordings) if recordings.exists() else ()
-        _hold("limits.operations", sum(worker.ok for worker in counts), limits.operations)
+        _hold(
+            "limits.operations", sum(one.ok for one in counts) + probe.refreshed().commits, limits.operations
+        )
         # Standbys refuse every write of the clients that are pinned to them.
         application = [worker for worker in counts if not is_probe_name(worker.worker)] or counts
         _hold("abort_when.errors", sum(one.fail + one.info for one in application), abort_when.errors)
         await check_alerts(abort_when)
-        usage = await asyncio.gather(*(_usage(cluster, node.name) for node in cluster.spec.nodes))
+        usage = await _sample(cluster, recordings)
         _hold("limits.disk_mb", max(size_mb for size_mb, _ in usage), limits.disk_mb)
         _hold("abort_when.lag", max(lag_s for _, lag_s in usage), abort_when.lag_s)
         await asyncio.sleep(EVERY_S)
@@ -136,10 +152,17 @@ def _hold(key: str, value: float, limit: float | None) -> None:
         )
 
 
-async def _usage(cluster: AttachedServers, node: str) -> tuple[float, float]:
+async def _sample(cluster: AttachedServers, recordings: Path) -> list[tuple[float, float]]:
+    """Return each node's usage, and note when its server started, by which the recordings may identify it."""
+    return await asyncio.gather(*(_usage(cluster, node.name, recordings) for node in cluster.spec.nodes))
+
+
+async def _usage(cluster: AttachedServers, node: str, recordings: Path) -> tuple[float, float]:
     """Return the size of our schema on a node in MB, and the longest replay lag of its standbys in seconds."""
     with contextlib.suppress(psycopg.Error, OSError):  # nodes that are down are what drills are about
         async with await cluster.connect(node) as connection:
+            ((started,),) = await fetch_within(connection, f"SELECT {_SERVER_START}", LOOK_TIMEOUT_S)
+            note_servers(recordings, {started: node})
             standbys = await within(connection, standby_views(connection), LOOK_TIMEOUT_S)
             ((size_bytes,),) = await fetch_within(connection, SIZE_BYTES, LOOK_TIMEOUT_S)
             return size_bytes / MB, max((standby.replay_lag_s or 0.0 for standby in standbys), default=0.0)

@@ -190,7 +190,12 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
                     connection, f"SELECT {SERVER_ADDRESS}", SQL_TIMEOUT_S
                 )
     shared = Counter(addresses.values())
-    names = {address: name for name, address in addresses.items() if shared[address] == 1}
+    # A pooler on any node reaches its own server at a local address.
+    names = {
+        address: name
+        for name, address in addresses.items()
+        if shared[address] == 1 and not address.startswith(("127.", "::1/", "/"))
+    }
     return names | {f"{node.host}:{node.port}": node.name for node in cluster.reached().nodes}
 
 

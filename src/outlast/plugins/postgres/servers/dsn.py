@@ -9,6 +9,8 @@ CONNECT_TIMEOUT_S: Final = 2
 TCP_USER_TIMEOUT_MS: Final = 5000
 SERVER_ADDRESS: Final = "concat(host(inet_server_addr()), '/', inet_server_port())"
 """SQL for where a server itself says that it was reached, whatever balancer lies between."""
+_SERVER_START: Final = "concat('@', extract(epoch FROM pg_postmaster_start_time()))"
+"""SQL that tells servers apart where their addresses do not: see ``history._server_names``."""
 SSL_REQUEST: Final = b"\0\0\0\x08\x04\xd2\x16\x2f"
 """What every server answers with a letter. Source: PostgreSQL manual, "Message Formats", SSLRequest."""
 _BY_HOST: Final = ("host", "hostaddr", "port")

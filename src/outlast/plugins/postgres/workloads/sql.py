@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar, Final, NamedTuple, Protocol, runtime_checkable
 
-from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
+from outlast.plugins.postgres.servers.dsn import _SERVER_START, SERVER_ADDRESS
 
-_NODE: Final = f"coalesce(current_setting('outlast.node', true), {SERVER_ADDRESS})"
+_NODE: Final = f"coalesce(current_setting('outlast.node', true), {SERVER_ADDRESS} || {_SERVER_START})"
 
 SERVED_BY: Final = (
     f"pg_current_wal_insert_lsn(), left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) || {_NODE}"
@@ -22,7 +22,7 @@ But a pooler or balancer moves a connection between servers unseen, and the pric
 file name are the timeline on which this very server inserts. ``pg_control_checkpoint()`` is no substitute: it
 reads a file, and after a promotion shows the old timeline until the next checkpoint.
 
-A server that is not ours lacks that setting unless the connection brings it, and gives its address instead.
+A server that is not ours lacks that setting unless the connection brings it, and gives its address and start time.
 
 The position is that of the row's own record or a little later; its commit record follows.
 """

@@ -1,0 +1,42 @@
+"""Names the servers that a worker could identify only by when they were started.
+
+Behind a pooler on each node, every server reports the same local address. A worker then records ``@`` and the server's
+start time, and the runner notes which node had that start time.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import HistoryError
+from outlast.files import write_atomic
+
+STARTED_AT: Final = "@"
+_FILE: Final = "servers.json"
+
+
+def note_servers(recordings: Path, names: Mapping[str, str]) -> None:
+    """Add the names of nodes, each by what workers record for its server."""
+    known = _read(recordings)
+    if not names.items() <= known.items():
+        recordings.mkdir(parents=True, exist_ok=True)
+        write_atomic(recordings / _FILE, json.dumps({**known, **names}))
+
+
+def node_named(recordings: Path, recorded: str) -> str:
+    """Return the name of the node that a worker recorded, or "" for a server that the runner never saw."""
+    return _read(recordings).get(recorded, "") if recorded.startswith(STARTED_AT) else recorded
+
+
+def _read(recordings: Path) -> dict[str, str]:
+    try:
+        return dict(json.loads((recordings / _FILE).read_bytes()))
+    except FileNotFoundError:
+        return {}
+    except (OSError, ValueError, TypeError) as error:
+        raise HistoryError(
+            f"cannot read the servers' names: {error}", file=str(recordings / _FILE)
+        ) from error
