@@ -304,6 +304,10 @@ class DrillSpec:
         default_factory=ClusterNeeds,
         description="preset to run on, or a mapping of the cluster settings that the drill requires",
     )
+    outage_per_fault: Switch = Field(
+        default=False,
+        description="count the downtime limit again from each fault that removes a member, as chaos does",
+    )
     level: Level = Field(default="read-committed", description="isolation level of the clients' transactions")
     route: RouteName | None = Field(
         default=None,

@@ -87,12 +87,8 @@ async def outlast_outage(
     none is measured there is nothing to wait for. watch: on an overloaded machine the wait is longer by what overload
     can explain, since an outage that never ends is a failure.
     """
-    limits = [
-        usual_s if checker.limit is None else checker.limit
-        for outer in checkers
-        for checker in innermost(outer)
-        if isinstance(checker, Outage)
-    ]
+    outages = [one for outer in checkers for one in innermost(outer) if isinstance(one, Outage)]
+    limits = [usual_s if checker.limit is None else checker.limit for checker in outages]
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
     healed += [now_ns() for fault in faults if fault.permanent]
     if not limits or not healed:
@@ -101,6 +97,8 @@ async def outlast_outage(
     acks = load.last_acks()
     # An outage that is longer than it may be needs no end. The limit is the database's: no pace makes it longer.
     since_ns = min(acks.values(), default=0)
+    if any(checker.per_fault for checker in outages):
+        since_ns = max(since_ns, *healed)
     until_ns = since_ns + int((max(limits) + OUTLAST_S) * NS_PER_S)
 
     def has_time() -> bool:

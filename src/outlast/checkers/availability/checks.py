@@ -45,9 +45,12 @@ _OUTAGE_S: Final = LimitDefinition(
 
 def _outage(terms: Terms) -> Checker:
     """Return the checker of the workload's writes, or of its reads if it only reads."""
+    per_fault = terms.drill.outage_per_fault
     if terms.traits.has_unique_writes:
-        return outage.Outage(terms.workload, terms.outage_s())
-    checker = outage.Outage(requests.REQUESTS, terms.outage_s(), always_asking=terms.traits.is_program)
+        return outage.Outage(terms.workload, terms.outage_s(), per_fault=per_fault)
+    checker = outage.Outage(
+        requests.REQUESTS, terms.outage_s(), always_asking=terms.traits.is_program, per_fault=per_fault
+    )
     return terms.on_requests(checker, "writes" if terms.traits.has_writes else "reads")
 
 
@@ -100,7 +103,11 @@ CHECKS: Final = (
     CheckDefinition(
         "command_outage",
         lambda terms: outage.Outage(
-            terms.workload, terms.outage_s(), lasting=False, required="outage_s" in terms.drill.checks
+            terms.workload,
+            terms.outage_s(),
+            lasting=False,
+            required="outage_s" in terms.drill.checks,
+            per_fault=terms.drill.outage_per_fault,
         ),
         limit=_OUTAGE_S,
         own_ops=True,

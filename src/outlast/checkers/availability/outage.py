@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 import numpy as np
 
 from outlast.checkers.availability._connections import with_new_connections
+from outlast.checkers.availability._per_fault import judged_per_fault
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import (
     acks_of,
@@ -26,6 +27,9 @@ from outlast.history.wording import rounded_seconds, seconds_beside
 from outlast.units import NS_PER_S
 
 _MANAGERS = ("manager", "dcs")
+
+_SAME_REPORT_NS: Final = 100
+"""Acks that are this close were counted by one line of a program's output."""
 
 OPEN_NS_MIN: Final = NS_PER_S // 10
 """An op that ends with the load was asked this short before: nothing is known of it, and nothing is wrong."""
@@ -118,7 +122,9 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
 
 def _usual_pause_ns(acks: I64) -> int:
     """Return how long a program usually takes between two acks. Not the median: its clients may write in step."""
-    return int(np.quantile(np.diff(acks), 0.9, method="lower")) if len(acks) > 1 else 0
+    pauses = np.diff(acks)
+    pauses = pauses[pauses > _SAME_REPORT_NS]
+    return int(np.quantile(pauses, 0.9, method="lower")) if len(pauses) else 0
 
 
 def _partition_gaps(
@@ -223,6 +229,7 @@ class Outage:
     lasting: whether only acks that the final read finds count; False for loads whose values nobody can read back, or
     were deleted on purpose. always_asking: the clients are programs that may be waiting at any time, without an op on
     record; implied where lasting is False. required: the user stated the limit, so a program must report its ops.
+    per_fault: the limit counts again from each fault that removes a member.
     """
 
     workload: str = "append"
@@ -230,6 +237,7 @@ class Outage:
     lasting: bool = True
     always_asking: bool = False
     required: bool = False
+    per_fault: bool = False
 
     name: ClassVar[str] = "outage"
 
@@ -239,7 +247,12 @@ class Outage:
         INVALID when nothing was acknowledged, UNKNOWN where an outage within the limit is only a lower bound: without
         a final read (an ack that is lost ends no outage), and when it was not over at the end of the load.
         """
-        return with_new_connections(self._of_workload(history), history, self.limit)
+        if self.per_fault and self.limit is not None:
+            return judged_per_fault(self._against, history, self.limit)
+        return self._against(history, self.limit)
+
+    def _against(self, history: History, limit: float | None) -> Finding:
+        return with_new_connections(replace(self, limit=limit)._of_workload(history), history, limit)
 
     def _of_workload(self, history: History) -> Finding:
         if not self.lasting and not writes_of(history, self.workload).any():

@@ -37,7 +37,7 @@ from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import ConfigError
 from outlast.experiments.campaigns.chaos import ALIASES, SCENARIOS, chaos_drill
 from outlast.report.junit import junit
-from outlast.routes.registry import with_route
+from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.preflight import preflight
@@ -46,6 +46,7 @@ from outlast.run.request import RunRequest
 
 USUAL: Final = "patroni-3dcs"
 SETTLE_S: Final = 60.0
+_HEALTH_S: Final = 5.0
 
 
 def _log(folder: Path) -> TextIO:
@@ -77,7 +78,7 @@ class ChaosOptions(RunOptions):
         type=Duration(),
         default="300s",
         show_default=True,
-        help="Duration of the workload.",
+        help=f"Duration of the workload. The health scenario defaults to {_HEALTH_S:g}s.",
     ),
     seed_option("Random seed. Reuse the seed of an earlier run to repeat its faults."),
     click.option("--system", metavar="S", show_default=USUAL, help="Preset or cluster file."),
@@ -107,10 +108,13 @@ async def chaos(scenario: str, options: ChaosOptions) -> int:
     """Inject random faults under load, heal them, and check the result.
 
     SCENARIO is all (alias: run), random-node, primary-failure, network-partition, network-delay, cascading,
-    etcd-failure (alias: members), sustained-load, or health, which injects no faults. Use --seed to repeat a run, and
-    -v for the full report.
+    etcd-failure (alias: members), sustained-load, or health, a quick check without faults. Use --seed to repeat a run,
+    and -v for the full report.
     """
     scenario = ALIASES.get(scenario, scenario)
+    source = click.get_current_context().get_parameter_source("duration_s")
+    if scenario == "health" and source is click.core.ParameterSource.DEFAULT:
+        options = replace(options, duration_s=_HEALTH_S)
     as_it_is(options.lab, options.system is not None, options.overrides())
     with _log(options.log_folder) as log, Reporter(f"chaos {scenario}") as reporter:
 
@@ -166,6 +170,9 @@ async def _run(scenario: str, options: ChaosOptions, request: RunRequest) -> Run
     for step in planned.plan:
         request.say(f"plan: {step.at_s:g} s {step.fault} on {step.on}, heal: {step.heal}")
     async with request.cluster(spec, f"chaos-{scenario}") as cluster:
+        # Stated, because not every workload checks downtime by default.
+        limit = {"outage_s": outage_model(cluster, options.route or own_route(cluster)).outage_s}
+        planned = replace(planned, drill=replace(planned.drill, checks={**limit, **planned.drill.checks}))
         return await run_drill(cluster, prepare_drill(planned, cluster), request)
 
 

@@ -18,6 +18,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
+from outlast.checkers.availability._per_fault import TAKES_DOWN
 from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
@@ -49,13 +50,6 @@ FAILOVER_S: Final = {"fast": 25.0, "default": 45.0}
 
 DCS: Final = "dcs-"
 """Targets that begin so are members of the DCS, on hosts of their own."""
-
-_TAKES_DOWN: Final = frozenset(
-    {
-        *("process_kill", "process_stop", "process_pause", "host_power_off", "host_restart", "host_frozen"),
-        *("cascading", "dcs_kill", "dcs_pause"),
-    }
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,14 +132,14 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
     load = WorkloadSpec(
         name=workload, clients=ClientsSpec(follow=scenario.clients), rate_per_s=scenario.rate_per_s
     )
-    # How long the cluster is out depends on what was drawn; what it must never do does not.
-    limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": duration_s}
+    limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True}
     return DrillSpec(
         name=f"chaos-{name}",
         title=f"Chaos: {scenario.about}",
         workload={workload: load},
         timeline=tuple(timeline),
         duration_s=duration_s,
+        outage_per_fault=True,
         checks={**judgeable(limits, workload), **scenario.checks},
     )
 
@@ -193,7 +187,7 @@ def fits(choice: Choice, cluster: ClusterSpec) -> bool:
 
 def _can_bite(choice: Choice, first: TimelineEntry, cluster: ClusterSpec) -> bool:
     """Whether a second fault can take effect while the first lasts."""
-    if first.fault not in _TAKES_DOWN:
+    if first.fault not in TAKES_DOWN:
         return True
     if str(first.on).startswith(DCS):
         return not choice.on.startswith(DCS)
@@ -211,7 +205,7 @@ def _draw(
     choice = rng.choices(choices, [option.weight for option in choices])[0]
     on = choice.on
     if on == RANDOM_NODE:
-        down = beside.on if beside is not None and beside.fault in _TAKES_DOWN else None
+        down = beside.on if beside is not None and beside.fault in TAKES_DOWN else None
         names = [node.name for node in cluster.nodes]
         on = rng.choice([name for name in names if name != down])
         if down is not None and down not in names and not down.startswith(DCS):
