@@ -47,6 +47,7 @@ from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switcha
 from outlast.systems.safety import adapted
 from outlast.systems.wait import wait_until_ready
 from outlast.units import parse_rate_per_s
+from outlast.workloads import WORKLOADS
 
 LOG = logging.getLogger("outlast")
 
@@ -364,6 +365,11 @@ class OwnCluster(ClusterHandle):
             raise ConfigError(
                 reason, key="limits", hint="remove the limit, or use a cluster without fast_forward"
             )
+        # The defaults are for Outlast's own clients. A program that cannot follow them would be refused.
+        if rate == "200/s" and not getattr(WORKLOADS.get(workload), "takes_rate", True):
+            rate = None
+        if clients == 4 and workload == "command":
+            clients = 1
         try:
             rate_per_s = None if rate is None else parse_rate_per_s(rate)
         except ValueError as error:

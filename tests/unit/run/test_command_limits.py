@@ -9,6 +9,7 @@ import pytest
 from outlast.config import DrillSpec, load_drill
 from outlast.errors import ConfigError
 from outlast.run.checks import applied_limits, validate_checks
+from outlast.run.prepare import plan_drill
 
 
 def drill(folder: Path, workload: str, checks: str = "{}") -> DrillSpec:
@@ -26,3 +27,18 @@ def test_asking_for_the_comparison_is_refused(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="replicas_equal: cannot be checked with command") as refused:
         validate_checks(drill(tmp_path, "{command: {argv: [x]}}", "{replicas_equal: true}"))
     assert "command" not in str(refused.value.hint)
+
+
+@pytest.mark.parametrize(
+    ("workload", "key"),
+    [
+        ("{command: {argv: [x], rate: 5/s}}", "command.rate"),
+        ("{command: {argv: [x], clients: 3}}", "command.clients"),
+        ("{drivers: {rate: 5/s}}", "drivers.rate"),
+        ("{pgbench: {rate: 1/s}}", "pgbench.rate"),
+        ("{pgbench: {clients: {pinned: on}}}", "pgbench.clients.pinned"),
+    ],
+)
+def test_a_setting_that_a_program_cannot_follow_is_refused(tmp_path: Path, workload: str, key: str) -> None:
+    with pytest.raises(ConfigError, match=key):
+        plan_drill(drill(tmp_path, workload), None)

@@ -28,6 +28,8 @@ from outlast.clusters import lookup
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
+from outlast.history.access import reads, without_probes, writes
+from outlast.history.op import Outcome
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.external_load import DEFAULT_PROTOCOL, PROTOCOLS, ExternalEndpoint, load_external
@@ -147,7 +149,10 @@ async def load(workload: str, argv: Sequence[str], options: LoadOptions) -> int:
     if options.as_json:
         print_json(report.to_document())
     else:
-        rate = f"{report.acked / options.duration:,.0f} successful operations per second"
+        ops = result.history.ops
+        done = without_probes(ops, reads(ops) | writes(ops)) & ops.outcome_is(Outcome.OK)
+        count = int((done & (ops.complete_ns >= result.history.start_ns)).sum())
+        rate = f"{count / options.duration:,.0f} successful operations per second"
         show_run(report, ("Throughput", f"{rate} over {options.duration:g} s"))
     return EXIT_CODES[result.verdict]
 

@@ -142,7 +142,12 @@ def _lower_rate(case: Reproducer) -> Reproducer:
 
 def _fewer_clients(case: Reproducer) -> Reproducer:
     return _with_load(
-        case, lambda load: replace(load, clients=replace(load.clients, follow=-(-load.clients.follow // 4)))
+        case,
+        lambda load: (
+            load
+            if load.name == "command"
+            else replace(load, clients=replace(load.clients, follow=-(-load.clients.follow // 4)))
+        ),
     )
 
 

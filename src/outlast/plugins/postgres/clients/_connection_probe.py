@@ -9,6 +9,8 @@ host that committed last. If that fails, it tries the route's other hosts, all a
 from __future__ import annotations
 
 import contextlib
+import errno
+import os
 import select
 import threading
 from collections.abc import Callable, Iterator
@@ -206,6 +208,8 @@ class _Probe:
     def _close(self, attempt: _Attempt, session: _Session, outcome: AttemptOutcome, error: str) -> None:
         session.pgconn.finish()
         attempt.sessions.remove(session)
+        if os.strerror(errno.ETIMEDOUT) in error:  # libpq has no code for it; either way it is downtime
+            outcome = "unanswered"
         attempt.failures[session.host] = outcome, " ".join(error.split())[:ERROR_CHARS_MAX]
         if attempt.untried:
             hosts, attempt.untried = attempt.untried, []

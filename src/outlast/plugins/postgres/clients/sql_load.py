@@ -107,7 +107,9 @@ async def sql_configs(
     if isinstance(workload, Paced):
         base = replace(base, rate_per_s=spec.rate_per_s or workload.rate_per_s, late_max_s=PACED_LATE_MAX_S)
     if isinstance(workload, OnReadOnly):
-        pinned = [_pinned(cluster, base, node, "on") for node in read_only_nodes(cluster.spec)]
+        nodes = read_only_nodes(cluster.spec)
+        base = replace(base, rate_per_s=spec.rate_per_s and spec.rate_per_s / max(1, len(nodes)))
+        pinned = [_pinned(cluster, base, node, "on") for node in nodes]
         return [with_timeouts(config, spec.timeouts) for config in pinned]
     configs = [base] if spec.clients.follow else []
     if readers := base.params.get("readers"):  # they start at different hosts, so that every node is read

@@ -11,12 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 from outlast.workloads.parameters import Parameter
+
+if TYPE_CHECKING:
+    from outlast.config import WorkloadSpec
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +52,16 @@ class CommandWorkload(ProgramWorkload):
                 hint="run `outlast load command --lab LAB -- PROGRAM [ARGS...]`",
             )
         return tuple(argv)
+
+    def check_settings(self, spec: WorkloadSpec) -> None:
+        """Also raise ConfigError for several clients. The default number cannot be told from one that was not set."""
+        ProgramWorkload.check_settings(self, spec)
+        if spec.clients.follow not in (1, type(spec.clients)().follow):
+            raise ConfigError(
+                "cannot be set: Outlast starts the program once",
+                key="workload.command.clients",
+                hint="pass the number of clients to the program in argv",
+            )
 
     def heard(self, line: str) -> Outcome | None:
         """Return what a line of its output says of an operation; None: nothing."""

@@ -1,7 +1,7 @@
 """Workload ``pgbench``: runs pgbench's TPC-B-like transactions through the route.
 
-It ends at the first connection that it loses, so it is started again until the time is over, and each second with
-transactions counts as one operation done: the outage is measured to a second. Its tables are made first, with
+It ends at the first connection that it loses, so it is started again until the time is over. It reports its
+transactions once a second, so the outage is measured to a second. Its tables are made first, with
 100,000 accounts. https://www.postgresql.org/docs/current/pgbench.html
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import ConfigError
@@ -18,10 +18,13 @@ from outlast.plugins.postgres.workloads.base import refuse_tls
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
-    from outlast.config.cluster import ClusterSpec
+    from outlast.config import ClusterSpec, WorkloadSpec
+    from outlast.workloads.base import LoadContext, Worker
+    from outlast.workloads.config import WorkerConfig
 
 FOREVER_S: Final = 864000
-_PROGRESS: Final = re.compile(r"progress: [0-9.]+ s, ([0-9.]+) tps")
+_RATE_PER_S_MIN: Final = 5
+_PROGRESS: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
 
 # pgbench's own tables, made in SQL so that they are made where and as whom all others are.
 _TABLES: Final = (
@@ -50,6 +53,32 @@ class PgbenchWorkload(ProgramWorkload):
     setup: ClassVar[tuple[str, ...]] = _TABLES
     checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
     restarts: ClassVar[bool] = True
+    worker_module: ClassVar[str] = "outlast.workloads.worker"
+    takes_rate: ClassVar[bool] = True
+
+    def check_settings(self, spec: WorkloadSpec) -> None:
+        """Also raise ConfigError for a rate that is too low to measure downtime."""
+        ProgramWorkload.check_settings(self, spec)
+        if spec.rate_per_s is not None and spec.rate_per_s < _RATE_PER_S_MIN:
+            raise ConfigError(
+                f"must be at least {_RATE_PER_S_MIN}/s, because pgbench's random pauses would count as downtime",
+                key="workload.pgbench.rate",
+                hint="use the append workload for lower rates",
+            )
+
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Return its one worker, with the rate among pgbench's arguments."""
+        (config,) = await ProgramWorkload.configs(self, context, spec, base)
+        rate = ("-R", f"{spec.rate_per_s:f}") if spec.rate_per_s else ()
+        return [replace(config, argv=(*config.argv, *rate))]
+
+    def worker(self, config: WorkerConfig) -> Worker:
+        """Return a worker that counts pgbench's transactions."""
+        from outlast.plugins.postgres.clients._pgbench_worker import PgbenchWorker
+
+        return PgbenchWorker(config)
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError for a cluster with TLS."""
@@ -61,7 +90,7 @@ class PgbenchWorkload(ProgramWorkload):
             raise ConfigError(
                 "unknown setting for this workload",
                 key=f"workload.pgbench.{key}",
-                hint="the only valid setting is clients",
+                hint="choose one of: clients, rate",
             )
         from outlast.plugins.postgres.builds.install import (
             find,  # here: it brings the hosts, which no worker needs
@@ -75,4 +104,4 @@ class PgbenchWorkload(ProgramWorkload):
         progress = _PROGRESS.match(line)
         if progress is None:
             return None
-        return Outcome.OK if float(progress[1]) > 0 else Outcome.FAIL
+        return Outcome.OK if float(progress[2]) > 0 else Outcome.FAIL

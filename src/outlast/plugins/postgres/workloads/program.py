@@ -8,6 +8,7 @@ from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from outlast.errors import ConfigError
 from outlast.history.op import Outcome
 from outlast.plugins.postgres.workloads.base import SqlWorkload
 from outlast.workloads.base import Invocation, LoadContext, Options, Worker
@@ -27,6 +28,8 @@ class ProgramWorkload(SqlWorkload):
     names_timelines: ClassVar[bool] = False
     restarts: ClassVar[bool] = False
     """Whether the program is started again if it ends before the load does."""
+    takes_rate: ClassVar[bool] = False
+    """Whether it passes ``rate`` on to the program."""
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the program and its arguments from the drill's settings. Raises ConfigError."""
@@ -44,6 +47,22 @@ class ProgramWorkload(SqlWorkload):
         """Check the settings, which reach the program as arguments rather than as parameters."""
         self.argv(given, 1)
         return {}
+
+    def check_settings(self, spec: WorkloadSpec) -> None:
+        """Also raise ConfigError for a rate or pinned clients, which would not reach the program."""
+        super().check_settings(spec)
+        if spec.rate_per_s is not None and not self.takes_rate:
+            raise ConfigError(
+                "cannot be set: the program chooses its own rate",
+                key=f"workload.{self.name}.rate",
+                hint="remove the rate",
+            )
+        if spec.clients.pinned:
+            raise ConfigError(
+                "cannot be set: a program connects only through the route",
+                key=f"workload.{self.name}.clients.pinned",
+                hint="add the append workload with pinned clients",
+            )
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
         """Refuse every timeout but the one that libpq takes from the environment."""

@@ -1,0 +1,74 @@
+"""Records pgbench's transactions from its progress lines, each at the time of the line that counts it."""
+
+from __future__ import annotations
+
+import re
+import signal
+import subprocess
+from typing import Final
+
+from outlast.clock import now_ns, seconds_between
+from outlast.history.op import Outcome
+from outlast.plugins.postgres.clients.own_program import _LINE, ProgramWorker
+from outlast.plugins.postgres.workloads.pgbench import _PROGRESS
+from outlast.workloads.config import WorkerConfig
+
+_TOTAL: Final = re.compile(r"number of transactions actually processed: ([0-9]+)")
+_FINISH_S: Final = 2.0
+
+
+class PgbenchWorker(ProgramWorker):
+    """Runs pgbench. While it commits nothing, the transactions that were due are recorded as failed."""
+
+    def __init__(self, config: WorkerConfig) -> None:
+        super().__init__(config)
+        self._last_tps = 0.0
+        self._reported_s, self._counted, self._is_committing = 0.0, 0, False
+        self._noted_ns = now_ns()
+        self._alarm_ns = 0
+
+    def _once(self) -> tuple[int, str]:
+        self._reported_s, self._counted, self._is_committing = 0.0, 0, False
+        return super()._once()
+
+    def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:
+        """Send SIGALRM first: pgbench takes it for the end of its time, and prints its total."""
+        if self._stopped and self._is_committing and process.poll() is None:
+            if not self._alarm_ns:
+                self._alarm_ns = now_ns()
+                process.send_signal(signal.SIGALRM)
+            if seconds_between(self._alarm_ns, now_ns()) < _FINISH_S:
+                return asked_ns
+        return super()._ask_to_end(process, asked_ns)
+
+    def _heard(self, line: str) -> str:
+        self._log(line)
+        if progress := _PROGRESS.match(line):
+            at_s, tps = float(progress[1]), float(progress[2])
+            if tps:
+                self._last_tps, self._is_committing = tps, True
+                self._note_many(max(1, round(tps * (at_s - self._reported_s))), Outcome.OK)
+            elif not self._stopped:
+                self._is_committing = False
+                self._note(_LINE, self._config.workload, Outcome.FAIL, "pgbench completed no transaction")
+            self._reported_s = at_s
+        elif (total := _TOTAL.match(line)) and (self._is_committing or not self._counted):
+            self._note_many(int(total[1]) - self._counted, Outcome.OK)
+        return line
+
+    def _note(self, client: int, f: str, outcome: Outcome, error: str) -> None:
+        if client != _LINE:
+            super()._note(client, f, outcome, error)
+            return
+        due = (self._config.rate_per_s or self._last_tps) * seconds_between(self._noted_ns, now_ns())
+        self._note_many(max(1, round(due)), outcome, error)
+
+    def _note_many(self, count: int, outcome: Outcome, error: str = "") -> None:
+        recorder = self._recorder
+        f, tag = recorder.function(self._config.workload), recorder.tag(outcome, error=error)
+        self._noted_ns = now_ns()
+        for at_ns in range(self._noted_ns - 2 * count, self._noted_ns, 2):
+            self._count += 1
+            self._counted += outcome is Outcome.OK
+            recorder.invoke(_LINE, f, self._count, at_ns)
+            recorder.complete(_LINE, tag, 0, at_ns + 1)
