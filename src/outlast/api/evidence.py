@@ -41,6 +41,7 @@ def figures(recordings: Sequence[Recording]) -> list[tuple[str, object]]:
                 "acked": result.acked,
                 "acked_lost": result.acked_lost,
                 "outage_s": result.outage_s,
+                "connect_outage_s": result.connect_outage_s,
                 "fast_forward": "detection was skipped" if result.fast_forward else None,
                 "store": result.store,
             }
@@ -88,6 +89,8 @@ def _recording(recording: Recording, copy_to: Path | None) -> str:
         shutil.copytree(recording.folder, store, dirs_exist_ok=True)
     result = recording.result
     outage = "" if result.outage_s is None else f", outage {result.outage_s} s"
+    if result.connect_outage_s is not None:
+        outage += f", new connections down for {result.connect_outage_s:.1f} s"
     outage += " (detection was skipped)" if result.fast_forward else ""
     lost = "" if result.acked_lost is None else f", {result.acked_lost} lost"
     return f"history   {result.verdict}: {result.acked} acked{lost}{outage}; outlast report {store}"

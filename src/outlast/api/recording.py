@@ -59,6 +59,8 @@ class Recorded:
     checks: tuple[CheckResult, ...]
     fast_forward: bool = False
     """Whether detection was skipped, so that outage_s and availability are better than a real failover's."""
+    connect_outage_s: float | None = None
+    """The longest time in which a new connection could not commit. The limit ``outage_s`` applies to it too."""
 
     def complaints(self, names: tuple[str, ...] = ()) -> list[str]:
         """Return the checks that did not pass, with their first evidence. ``names`` selects particular checks."""
@@ -248,6 +250,7 @@ def _recorded(result: RunResult) -> Recorded:
         acked=report.acked,
         acked_lost=None if report.acked_lost is None else int(report.acked_lost),
         outage_s=report.outage_s,
+        connect_outage_s=report.connect_outage_s,
         availability=report.availability,
         two_writers_s=report.two_writers_s,
         replicas_equal=report.replicas_equal,

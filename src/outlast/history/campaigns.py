@@ -63,6 +63,7 @@ class CampaignRun:
     signature: what failed and why, without what differs from run to run; "" for a pass. reason: in a sentence.
     store: its folder, "" for a pass, whose store is not kept. Figures are None where no check measured them.
     is_repeat: it repeats, on a fresh lab, the run of the same number that failed on a reused one; it is in no rate.
+    outage_s: the downtime that was held to the limit, which may be that of new connections.
     """
 
     settings: str
@@ -86,6 +87,7 @@ class CampaignRun:
     fast_forward: bool = False
     on_reused_lab: bool = False
     is_repeat: bool = False
+    connect_outage_s: float | None = None
 
 
 class CampaignRows:

@@ -189,12 +189,23 @@ class RunReport:
     connect_outage_s: float | None = None
     """The longest time in which a new connection through the route could not commit."""
     connections: ConnectionCounts | None = None
+    acked_lost_direct: Number | None = None
+    """The part of acked_lost that clients wrote which are pinned to a node."""
 
     @property
     def downtime_s(self) -> Number | None:
         """The downtime that was held to the limit: ``outage_s``, or ``connect_outage_s`` if that was worse."""
         own = self.expectation.run[1] if self.expectation and self.expectation.run else self.checks
         return self.connect_outage_s if any(map(_is_about_connections, own)) else self.outage_s
+
+    @property
+    def acked_lost_route(self) -> Number | None:
+        """The part of acked_lost that was written through the route."""
+        return (
+            None
+            if self.acked_lost is None or self.acked_lost_direct is None
+            else self.acked_lost - self.acked_lost_direct
+        )
 
     @property
     def acked(self) -> int:
@@ -224,8 +235,8 @@ class RunReport:
         document = document_of(
             self,
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "
-            "load_s load_end ops acked acked_writes acked_lost outage_s connect_outage_s "
-            "connections outage model availability "
+            "load_s load_end ops acked acked_writes acked_lost acked_lost_route acked_lost_direct "
+            "outage_s connect_outage_s connections outage model availability "
             "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
             "transitions differences logs refused lateness checks",
             differences=run_entries(self.lab_differences, self.differences),
@@ -266,6 +277,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
             int(np.isin(ops.process, ops.probes).sum()),
         ),
         acked_lost=_number(_value(by_name.get("lost_writes") or by_name.get("restorable"))),
+        acked_lost_direct=_lost_direct(by_name.get("lost_writes"), history),
         outage_s=outage_s,
         connect_outage_s=None if connect_gap is None else connect_gap.seconds,
         connections=ConnectionCounts.of(history),
@@ -295,6 +307,15 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         two_primaries=two_primaries(history),
         fast_forward=is_fast_forwarded(history.faults),
     )
+
+
+def _lost_direct(check: CheckResult | None, history: History) -> Number | None:
+    if check is None or check.value is None:
+        return None
+    counts = [
+        _number(one.details["lost_direct"]) or 0 for one in check.evidence if "lost_direct" in one.details
+    ]
+    return None if check.value and history.ops.probes and not counts else sum(counts)
 
 
 def _is_about_connections(check: CheckResult) -> bool:

@@ -13,6 +13,7 @@ from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes.cause import Cause, QuotedLine
 from outlast.checkers.durability._split_wording import CONCURRENT, split_brain_clause
+from outlast.checkers.durability.lost_writes import _by_path
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
 from outlast.report.findings import CheckResult
@@ -214,6 +215,8 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
         detail = f"out of {run.acked_writes:,} committed"
     else:
         detail = f"committed {_period(first_s, last_s)}, out of {run.acked_writes:,} in total"
+    if lost and run.ops.probes and run.acked_lost_direct is not None and detail != check.summary:
+        detail += f"; {_by_path(lost, run.acked_lost_direct)}"
     if (local := check.anomalies.get("local_lost")) and detail != check.summary:
         detail += f"; {plural(local, 'write')} lost after a warning that the commit was only local"
     value = plural(lost, "write") if lost else "none" if check.verdict in _DECIDED else "none found"

@@ -96,6 +96,8 @@ class LostWrites:
         if len(lost):
             first_s, last_s = _acked_between(history, lost)
             window = {"lost_from_s": round(first_s, 6), "lost_until_s": round(last_s, 6)}
+            if ops.probes:
+                window["lost_direct"] = _direct(history, lost)
             evidence[0] = replace(evidence[0], details={**evidence[0].details, **window})
         failed = (
             len(lost) > self.limit
@@ -142,6 +144,15 @@ def _acked_between(history: History, lost: I64) -> tuple[float, float]:
     return seconds_in(history, int(acked_ns.min())), seconds_in(history, int(acked_ns.max()))
 
 
+def _direct(history: History, lost: I64) -> int:
+    """Return how many of the lost writes came from clients that are pinned to a node, and so bypass the route."""
+    return int(np.isin(history.ops.process[lost], history.ops.probes).sum())
+
+
+def _by_path(lost: float, direct: float) -> str:
+    return f"{lost - direct:,} through the route, {direct:,} on Outlast's direct connections to the nodes"
+
+
 def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cause: LostCause) -> str:
     if len(lost):
         first_s, last_s = _acked_between(history, lost)
@@ -149,6 +160,8 @@ def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cau
             f"{len(lost):,} of {acks:,} acknowledged writes are lost (acknowledged from {first_s:.1f} s to "
             f"{last_s:.1f} s)"
         )
+        if history.ops.probes:
+            said += f"; {_by_path(len(lost), _direct(history, lost))}"
         said += f"; cause: {cause.counted(lost.tolist())}"
     else:
         said = f"all {acks:,} acknowledged writes are present"

@@ -199,7 +199,7 @@ def summarise(runs: Sequence[RunReport]) -> CellFigures:
     """Return the figures of a cell from its runs."""
     if not runs:
         return CellFigures()
-    outages = [run.outage_s for run in runs if run.outage_s is not None]
+    outages = [run.downtime_s for run in runs if run.downtime_s is not None]
     lost = [run.acked_lost for run in runs if run.acked_lost is not None]
     writers = [run.two_writers_s for run in runs if run.two_writers_s is not None]
     model = runs[0].model

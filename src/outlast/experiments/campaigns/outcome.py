@@ -13,13 +13,14 @@ from typing import Any, Final
 
 from outlast.checkers.too_busy import TOO_BUSY
 from outlast.history.campaigns import CampaignRun
+from outlast.report._connections import downtime_s
 from outlast.report.suite_report import SKIPPED
 
 REFUSED: Final = 64
 """The exit code of a run that would be refused again: bad usage or configuration, or something unavailable."""
 
 _COPIED: Final = (
-    *("outage_s", "rejoin_s", "acked", "acked_lost", "two_writers_s"),
+    *("connect_outage_s", "rejoin_s", "acked", "acked_lost", "two_writers_s"),
     *("duration_s", "started", "replay", "postgresql_version", "version_warning"),
 )
 """What a row has from its run's report, by the same names."""
@@ -62,6 +63,7 @@ def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> Campa
         store="" if verdict == "pass" else document["store"] or "",
         on_reused_lab=end.on_reused_lab,
         fast_forward=bool(document.get("fast_forward")),
+        outage_s=downtime_s(document),
         **measured,
     )
 

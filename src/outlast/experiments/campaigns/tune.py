@@ -18,6 +18,7 @@ from outlast.config.writing import written_drill
 from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.campaigns.executor import Executor, judged, together
 from outlast.experiments.campaigns.timings import Timing, knob_of
+from outlast.report._connections import downtime_s
 
 FAULT_AT_S: Final = 3.0
 AFTER_S: Final = 10.0
@@ -204,7 +205,7 @@ class Tuner:
                     check["summary"] for check in checks.values() if check["verdict"] not in ("pass", "fail")
                 )
                 raise ClusterError(f"a run with {entry.fault} was inconclusive: {said}")
-        return checks["leader_changes"]["value"], report["outage_s"] if checks["outage"][
+        return checks["leader_changes"]["value"], downtime_s(report) if checks["outage"][
             "verdict"
         ] == "pass" else None
 

@@ -34,7 +34,7 @@ _SPREADS: Final = {
     "rejoin_s": ("Time to rejoin, in seconds", "s"),
 }
 _FIGURES: Final[Mapping[str, Callable[[RunReport], Number | None]]] = {
-    "outage_s": lambda run: run.outage_s,
+    "outage_s": lambda run: run.downtime_s,
     "acked_lost": lambda run: run.acked_lost,
     "two_writers_s": lambda run: run.two_writers_s,
     "availability": lambda run: run.availability,

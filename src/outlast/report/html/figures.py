@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast.checkers.availability.outage import Gap
@@ -50,11 +50,16 @@ def figures(run: RunReport) -> list[Figure]:
     summary = summarize(run)
     leading = [
         _stated("acked_lost", run.acked_lost, summary.data_loss, run.check("lost_writes")),
-        _stated("outage_s", run.outage_s, summary.downtime, run.check("outage")),
+        _stated("outage_s", run.downtime_s, summary.downtime, run.check("outage")),
         _stated("two_writers_s", run.two_writers_s, summary.split_brain, run.check("split_brain")),
         *_anomalies(run.checks),
     ]
-    return [*sorted(leading, key=lambda figure: figure.value is None), *_secondary(run)]
+    connections = _stated("connect_outage_s", run.connect_outage_s, summary.new_connections, None)
+    return [
+        *sorted(leading, key=lambda figure: figure.value is None),
+        replace(connections, leading=False),
+        *_secondary(run),
+    ]
 
 
 def _stated(name: str, value: float | None, statement: Statement, check: CheckResult | None) -> Figure:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from outlast.checkers.availability._connections import SAME_OUTAGE_S, longest_connect_gap
 from outlast.checkers.availability.outage import Gap, longest_gap
 from outlast.checkers.durability.split_brain import TwoWriters
 from outlast.checkers.durability.writes import acks_of, final_values, seconds_in
@@ -151,7 +152,15 @@ def _writers(history: History, writers: tuple[TwoWriters, ...]) -> Iterator[Narr
 
 
 def _outages(history: History) -> Iterator[NarrativeEvent]:
-    for workload, gap in gaps(history).items():
+    own, new = gaps(history), longest_connect_gap(history)
+    if new and new.seconds > SAME_OUTAGE_S + max((gap.seconds for gap in own.values()), default=0):
+        yield NarrativeEvent(
+            seconds_in(history, new.start_ns), "outage", "New connections stopped committing."
+        )
+        ending = "committed again" if new.ended else "still could not commit"
+        text = f"New connections {ending} after {rounded_seconds(new.seconds)}."
+        yield NarrativeEvent(seconds_in(history, new.end_ns), "outage", text)
+    for workload, gap in own.items():
         if not history.faults:
             continue
         which = f" for {workload}" if len(history.ops.f_names) > 1 else ""
