@@ -21,8 +21,8 @@ _SHORT_SECRET_CHARS: Final = 12
 
 # Only the end of a name counts, so that settings such as password_encryption and passfile keep their values.
 _NAME: Final = (
-    r"(?:passw(?:or)?d|passphrase|pwd|secrets?|token|credentials?|(?:auth|api|access|account|secret|private)key"
-    r"|(?<![a-z])(?:pass|key|sig))"
+    r"(?:password|(?<!\bpool_)passwd|passphrase|pwd|secrets?|token|credentials?"
+    r"|(?:auth|api|access|account|secret|private)key|(?<![a-z])(?:pass|key|sig))"
 )
 _SECRET_KEY: Final = re.compile(rf"(?:{_NAME}|^auth|authorization)$", re.IGNORECASE)
 _SECRET_VALUE: Final = re.compile(

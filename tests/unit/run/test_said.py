@@ -107,7 +107,9 @@ def test_the_end_of_a_long_log_is_stored_and_says_what_is_not(
 ) -> None:
     log = tmp_path / "patroni.log"
     log.write_bytes(b"a line of a log\n" * (LOG_BYTES_MAX // 10))
-    store_logs(cluster_of({"patroni": log, "gone": tmp_path / "gone"}, monkeypatch), tmp_path)
+    cluster = cluster_of({"patroni": log, "gone": tmp_path / "gone"}, monkeypatch)
+    monkeypatch.setattr(cluster, "lab", SimpleNamespace(hosts={}), raising=False)
+    store_logs(cluster, tmp_path)
     (stored,) = (tmp_path / "logs").iterdir()
     text = stored.read_text()
     assert stored.name == "pg-node-2-patroni.log"

@@ -40,6 +40,7 @@ def test_other_settings_are_unchanged() -> None:
     text = """password_encryption = 'scram-sha-256'
 primary_conninfo = 'passfile=/a/pgpass sslmode=prefer'
 sr_check_password = ''
+pool_passwd = '/a/pool_passwd'
 ssl_key_file = 'server.key'
 host all all all password
 --initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380
@@ -64,3 +65,5 @@ def test_the_report_names_the_configuration_only_if_the_run_has_it(tmp_path: Pat
     assert str(run / "config") not in outlast_in_process("report", str(run)).out
     (run / "config").mkdir()
     assert str(run / "config") in outlast_in_process("report", str(run)).out
+    outlast_in_process("report", str(run), "--html", str(tmp_path / "run.html"))
+    assert "<code>config</code>" in (tmp_path / "run.html").read_text()

@@ -130,7 +130,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         "report.html.j2",
         run=run,
         document=document,
-        configuration=configuration_folder(run.store),
+        configuration=configuration_folder(str(folder)),
         summary=summarize(run),
         excerpts=_excerpts(history),
         figures=figures(run),
