@@ -20,10 +20,11 @@ from outlast.plugins.postgres.importers.walk import last_key_wins
 _TYPICAL: Final = r"(?:initial.cluster|listen.(?:client|peer).urls|advertise.client.urls|election.timeout)"
 _AS_YAML: Final = re.compile(rf"""^(\s*["'])?{_TYPICAL}["']?:""", re.MULTILINE)
 _OPTION: Final = re.compile(
-    r"""(?:\bETCD_(\w+)=|(?<!\S)--([a-z][\w-]*)[= ]*)(?:"([^"]*)"|'([^']*)'|(?!--)([^\s"'\\]*))?"""
+    r"""(?:\bETCD_(\w+)(?: += *|=)|(?<!\S)--([a-z][\w-]*)[= ]*)(?:"([^"]*)"|'([^']*)'|(?!--)([^\s"'\\]*))?"""
 )
 _HARMLESS: Final = re.compile(
     r"name|(data|wal)-dir|.*-urls|initial-cluster(-state|-token)?|log.*|debug|enable-(pprof|v2)|unsupported-arch"
+    r"|proxy-.*|discovery-fallback"
 )
 _DEFAULTS: Final = (("force-new-cluster", "false"), ("proxy", "off"), ("enable-grpc-gateway", "true"))
 

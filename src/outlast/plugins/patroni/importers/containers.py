@@ -22,6 +22,8 @@ from outlast.plugins.compose.importer.shell import embedded, runs
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.patroni.importers._etcd import option_name, options_in, take_etcd_options
 from outlast.plugins.patroni.importers.patroni import read_patroni
+from outlast.plugins.postgres.importers._hba import REPLICATION
+from outlast.plugins.postgres.importers._records import NeededLogin
 from outlast.plugins.postgres.importers.draft import (
     Draft,
     DraftNode,
@@ -42,6 +44,7 @@ _SECTION: Final = re.compile(r"^(bootstrap|restapi|scope):", re.MULTILINE)
 _STORE_VARIABLE: Final = re.compile(
     r"(?:PATRONI_)?(ETCD3?|CONSUL|ZOOKEEPER|EXHIBITOR|RAFT)_(?:HOSTS?|URL|PARTNER_ADDRS)"
 )
+_CREDENTIAL_VARIABLE: Final = re.compile(r"PATRONI_\w+_(USERNAME|PASSWORD)|PG(USER|PASSWORD)_\w+")
 _DYNAMIC_VARIABLE: Final = re.compile(
     r"\w*(SYNCHRONOUS\w*|SYNC_MODE|_TTL|LOOP_WAIT|RETRY_TIMEOUT|MAXIMUM_LAG\w*|FAILSAFE\w*)|PATRONI_(BOOTSTRAP|POSTGRESQL_PARAMETERS)\w*"
 )
@@ -127,6 +130,7 @@ class PatroniContainers:
                 _take_variables(draft, container, node)
         if unseen and not is_given:
             _report_unseen(draft, unseen[0])
+        _compare_variables(draft, cluster)
         _take_store(draft, cluster)
         for container in (*cluster.nodes, *cluster.others.get("job", ()), *cluster.others.get("other", ())):
             if found := container.find(
@@ -259,6 +263,22 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
             )
 
 
+def _compare_variables(draft: Draft, cluster: ContainerCluster) -> None:
+    """Record the variables that all nodes must agree on, and the role that their pg_hba rules must admit."""
+    for container in cluster.nodes:
+        with draft.copy_of("Patroni's variables", container.at):
+            for key, value in container.env.items():
+                if _CREDENTIAL_VARIABLE.fullmatch(key):
+                    draft.expect_same(value.at, ("environment", key), str(value))
+                elif _STORE_VARIABLE.fullmatch(key) and "RAFT" not in key:
+                    draft.expect_same(value.at, ("dcs", key), str(sorted(words_of(value.strip("[]")))))
+                    if container is not cluster.primary:
+                        draft.accept(value.at, "the members of the DCS")
+    user = cluster.primary.variable("PATRONI_REPLICATION_USERNAME")
+    if "spilo" not in cluster.primary.labels and (user or not draft.logins):  # Spilo writes its own rules
+        draft.logins.append(NeededLogin("replication", REPLICATION, str(user) if user else None))
+
+
 def _report_unseen(draft: Draft, container: Container) -> None:
     missing = [text for text in container.missing if re.search(r"\.ya?ml|Dockerfile", text)]
     where = f"in {missing[0]}, which is missing" if missing else "inside the image"
@@ -278,13 +298,6 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
         for key, value in cluster.primary.env.items()
         if value and (match := _STORE_VARIABLE.fullmatch(key))
     ]
-    for container in cluster.nodes:
-        with draft.copy_of("DCS variables", container.at):
-            for key, value in container.env.items():
-                if _STORE_VARIABLE.fullmatch(key) and "RAFT" not in key:
-                    draft.expect_same(value.at, ("dcs", key), str(sorted(words_of(value.strip("[]")))))
-                    if container is not cluster.primary:
-                        draft.accept(value.at, "the members of the DCS")
     for store, value in stated:
         if store == "etcd":
             draft.change(value.at, "in the lab, Patroni uses the etcd v3 API (etcd3)")

@@ -38,7 +38,9 @@ _PROGRAMS: Final = {
     r"^\[Service\]": ("a systemd unit", "the lab starts its programs itself, without the unit's settings"),
     r"\A#!": ("a script", "the lab does not run it"),
 }
-_READ_BY_INVENTORY: Final = ("group_vars", "host_vars")
+_SKIPPED: Final = ("group_vars", "host_vars", "node_modules", "venv", "__pycache__")
+"""Directories that an inventory reads itself, or that hold an application's dependencies."""
+_NAME_IT: Final = "name it as an argument to import it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,22 +83,40 @@ def find_files(arguments: Sequence[str]) -> FoundFiles:
 def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
     """Return the files to read, and add the others to unread."""
     read: list[Path] = []
-    on_top: set[str] = set()
+    on_top: set[str | None] = set()
+    projects: list[Path] = []
     for path in _files_below(root):
-        if path.parent == root and _COMPOSE_FILE.fullmatch(path.name):
-            return [path]  # it names the files that it uses
+        file = str(path)
         if _NOT_CONFIGURATION.fullmatch(path.name.lower()):
             continue
         if path.is_dir() or not Path(os.path.realpath(path)).is_relative_to(root.resolve()):
-            unread[str(path)] = "the link was not followed; name it as an argument to import it"
-        elif not (kind := format_of(str(path)) if path.suffix in _READABLE else None):
-            unread[str(path)] = ""
+            unread[file] = (
+                f"the link was not followed; {_NAME_IT}" if path.is_symlink() else "it cannot be listed"
+            )
+            continue
+        if path.suffix in _READABLE and _is_outlasts(file):
+            continue
+        kind = format_of(file) if path.suffix in _READABLE else None
+        if any(map(path.is_relative_to, projects)):  # a Compose project names the files that it uses
+            if kind not in (None, "compose") or "keepalived" in path.name:
+                unread[file] = f"the Compose project does not appear to use it; {_NAME_IT}"
+        elif kind is None and not _COMPOSE_FILE.fullmatch(path.name):
+            unread[file] = ""
         elif path.parent != root and kind in on_top:
-            unread[str(path)] = "it may belong to another cluster; name it as an argument to import it"
+            unread[file] = f"it may belong to another cluster; {_NAME_IT}"
         else:
             read.append(path)
             on_top |= {kind} if path.parent == root else set()
+            projects += [path.parent] if _COMPOSE_FILE.fullmatch(path.name) else []
     return read
+
+
+def _is_outlasts(file: str) -> bool:
+    """Return whether a file is a cluster file, a drill or a result, which often lie beside the configuration."""
+    try:
+        return _OWN_FILE.search(Source.read(file).text) is not None
+    except ConfigError:
+        return False
 
 
 def _files_below(root: Path) -> Iterator[Path]:
@@ -108,6 +128,9 @@ def _files_below(root: Path) -> Iterator[Path]:
                 directory.iterdir(), key=lambda path: (not _COMPOSE_FILE.fullmatch(path.name), path)
             )
         except OSError as error:
+            if directory != root:  # such as a container's data directory
+                yield directory
+                continue
             raise ConfigError(f"cannot read the directory: {error.strerror}", file=str(directory)) from error
         if (count := count + len(entries)) > _ENTRIES_MAX:
             raise ConfigError(
@@ -115,19 +138,21 @@ def _files_below(root: Path) -> Iterator[Path]:
                 file=str(root),
                 hint="specify the files to import",
             )
+        is_data = directory / "PG_VERSION" in entries
         for path in entries:
-            if path.name.startswith(".") or path.name in _READ_BY_INVENTORY:
+            if path.name.startswith(".") or path.name in _SKIPPED:
                 continue
             if path.is_dir() and not path.is_symlink():
-                directories.append(path)
+                directories += [] if is_data else [path]
             else:
                 yield path
 
 
 def note_unread(draft: Draft, file: str, reason: str = "") -> None:
-    """Record a file that no importer reads as a difference, unless another file includes it or it is Outlast's own."""
+    """Record a file that no importer reads as a difference, unless another file includes it."""
     at, text = At(file, None, ""), ""
-    if os.path.realpath(file) in draft.included:
+    used = {*draft.included, *map(os.path.realpath, {note.at.file for note in draft.notes})}
+    if os.path.realpath(file) in used:
         return
     if _CREDENTIALS.fullmatch(Path(file).name.lower()):
         draft.differ(at, "passwords or keys", "the lab generates its own", harmless=True)
@@ -136,7 +161,7 @@ def note_unread(draft: Draft, file: str, reason: str = "") -> None:
         text = "" if reason else Source.read(file).text
     except ConfigError as error:
         reason = error.reason
-    if not reason and (_OWN_FILE.search(text) or not re.search(r"^[ \t]*[^#\s]", text, re.MULTILINE)):
+    if not reason and not re.search(r"^[ \t]*[^#\s]", text, re.MULTILINE):
         return
     for pattern, (yours, lab) in _PROGRAMS.items():
         if match := re.search(pattern, text, re.MULTILINE):

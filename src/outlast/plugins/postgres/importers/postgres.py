@@ -27,6 +27,7 @@ _OURS: Final = "Outlast manages the servers' listen addresses and file locations
 _MANAGED: Final = "the cluster manager sets this parameter"
 _TLS: Final = "your certificates are not imported; set tls=on to generate test certificates"
 _LEFT: Final[Mapping[str, str]] = {
+    **dict.fromkeys(("include", "include_dir", "include_if_exists"), "the included settings were not read"),
     **dict.fromkeys(
         (
             *("listen_addresses", "port", "data_directory", "hba_file", "ident_file", "config_file"),
@@ -36,8 +37,8 @@ _LEFT: Final[Mapping[str, str]] = {
                 "unix_socket_group",
                 "unix_socket_permissions",
             ),
-            *("external_pid_file", "stats_temp_directory", "dynamic_library_path", "include", "include_dir"),
-            *("include_if_exists", "bonjour", "krb_server_keyfile"),
+            *("external_pid_file", "stats_temp_directory", "dynamic_library_path"),
+            *("bonjour", "krb_server_keyfile"),
         ),
         _OURS,
     ),
@@ -209,7 +210,7 @@ def _why_no_hba(fields: list[str]) -> str:
     kind = fields[0]
     if any("{{" in word for word in fields):
         return "the rule is a template that only Ansible can render"
-    if kind.startswith("include") or kind not in (
+    if kind not in (
         "local",
         "host",
         "hostssl",
@@ -217,7 +218,8 @@ def _why_no_hba(fields: list[str]) -> str:
         "hostgssenc",
         "hostnogssenc",
     ):
-        return "the rule refers to another file"
+        is_include = kind.startswith("include")
+        return "the rule refers to another file" if is_include else f"{shown(kind)} is not a connection type"
     if kind in ("hostssl", "hostgssenc"):
         return "the rule applies only to encrypted connections; set tls=on to enable TLS with the lab's own rules"
     place = 3 if kind == "local" else 4

@@ -198,6 +198,9 @@ def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete
     if "repmgr" in (preload := values.get("shared_preload_libraries", "")):
         others = [name for name in re.findall(r"[^,\s]+", preload) if not name.startswith("repmgr")]
         values["shared_preload_libraries"] = ",".join(others)
+        if not others:
+            del values["shared_preload_libraries"]
+            draft.accept(lines["shared_preload_libraries"].at, "a repmgr lab preloads repmgr")
     take_parameters(draft, values, lambda name: lines[name].at)
     for name in ("data_directory", "hba_file", "cluster_name"):
         if ("production_version",) not in draft.settings and (version := version_in(values.get(name, ""))):
