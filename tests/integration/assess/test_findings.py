@@ -8,12 +8,13 @@ from pathlib import Path
 import pytest
 from scripted_labs import Happening, ScriptedLabs
 
-from outlast.config import ClusterSpec, DrillSpec
+from outlast.config import ClusterSpec, DrillSpec, load_cluster
 from outlast.errors import ConfigError
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import Assessment, RecoveryObjectives
 from outlast.history.assessment_store import load_assessment
+from outlast.report.assessment import json_document, junit_cases, page
 
 Assess = Callable[..., Awaitable[Assessment]]
 
@@ -200,3 +201,26 @@ async def test_longer_timeouts_lengthen_a_fault_that_must_outlast_them_but_not_o
         (spec.patroni.get("ttl"), drill.timeline[0].heal) for drill, spec in labs.runs if drill.name == name
     )
     assert after_s[1] > after_s[0] if grows else after_s[1] == before_s[1]
+
+
+@pytest.mark.parametrize(
+    ("decisive", "accepted", "verdict", "answer"),
+    [
+        ("true", "off", "unknown", "There is no verdict: the lab differs"),
+        ("true", "on", "pass", "A modified copy of this configuration survived"),
+        ("false", "off", "pass", "This configuration survived"),
+    ],
+)
+async def test_a_decisive_difference_rules_out_a_pass_unless_it_is_accepted(
+    assess, decisive, accepted, verdict, answer
+):
+    difference = f"{{file: db1.yml, line: 7, yours: a callback, lab: it is not run, decisive: {decisive}}}"
+    spec = load_cluster(
+        "patroni", ["profile=fast", f"differences=[{difference}]", f"accept_differences={accepted}"]
+    )
+    result = await assess(ScriptedLabs(lambda *_: Happening()), spec=spec)
+    assert (result.verdict, len(result.tested)) == (verdict, 3)
+    assert json_document.document(result)["summary"].startswith(answer)
+    assert load_assessment(Path(result.store)).differences == spec.differences
+    for text in (junit_cases.junit(result), page.html(result)):
+        assert "db1.yml:7: a callback: it is not run" in text

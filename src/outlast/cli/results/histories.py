@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import click
 
+from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S
 from outlast.checkers.models import STRICT, model_names
@@ -284,6 +285,8 @@ def _print_checks(
         say(f"  {result.label}  {result.name}: {result.summary}")
         for anomaly, meaning in result.explained.items():
             say(f"        {anomaly}: {meaning}")
+        for piece in result.evidence if result.name == DIFFERENCES_CHECK else ():
+            say(f"        {piece.message}")
         for line in result.cause_lines:
             say(f"        {line}")
     return EXIT_CODES[verdict]

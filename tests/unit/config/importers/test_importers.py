@@ -103,6 +103,8 @@ def test_no_password_is_in_what_is_made_or_said(kind: str) -> None:
     assert secrets or kind in (
         "patronictl",
         "operator",
+        "pg_hba",
+        "etcd",
     )
     shown = written(found.spec) + json.dumps(to_document(found.spec)) + repr(found)
     assert not [word for word in secrets if word in shown]

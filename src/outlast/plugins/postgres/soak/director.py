@@ -27,6 +27,7 @@ from outlast.plugins.postgres.soak.rotation import Rotation
 from outlast.plugins.postgres.soak.summary import close
 from outlast.plugins.postgres.soak.validation import Validation, Validator, not_healthy
 from outlast.plugins.postgres.workloads.soak_rows import INSERT
+from outlast.routes.registry import DEFAULT_ROUTE
 from outlast.run.cluster_subject import ClusterSubject
 from outlast.run.conclude import More, RunRecord, RunResult
 from outlast.run.loop import RunDriver
@@ -138,7 +139,8 @@ class Director(RunDriver):
         """Start the writer. The readers come later."""
         self._diary.line("Starting write workload...")
         writer, _reader = self._subject.prepared.drill.workloads()
-        self._start_ns = await self._subject.load.start((writer,))
+        route = self._subject.prepared.drill.route or self._cluster.spec.client_route or DEFAULT_ROUTE
+        self._start_ns = await self._subject.load.start((writer,), route=route)
         self._diary.line("✓ Write workload started")
         return self._start_ns
 
