@@ -166,3 +166,22 @@ def test_without_a_leader_lock_the_step_comes_from_the_log_or_is_unknown() -> No
     gave_up = Said(s(30), "n2", "repmgrd", "unable to reconnect to node")
     assert cause_of(run, [], gave_up).step == "election"
     assert cause_of(Diagnostician(), [], gave_up).step == "unknown"
+
+
+def test_low_availability_from_a_repeating_fault_has_the_cause_of_its_longest_outage() -> None:
+    rows = [*steady(0, 5), *refused(5, 11), *steady(11, 15, start=100), *refused(15, 20)]
+    rows += [*steady(20, 25, start=200), *refused(25, 30), *steady(30, 35, start=300)]
+    probes = [seen(0, "n1", "primary", 1), seen(5.1, "n1", "", 0), seen(10.9, "n1", "primary", 1)]
+    said = (
+        Said(s(6), "n1", "patroni", "INFO: starting primary after failure"),
+        Said(s(10), "n1", "postgresql", "database system is ready to accept connections"),
+    )
+    history = Story(rows, faults=[fault(5, "crash_loop")], observations=probes, end=35).history()
+    finding = Finding("availability", Verdict.FAIL, "", 0.54, 0.6, at_least=True)
+    assert patroni().cause_of(finding, replace(history, said=said)).rule == "restarted-in-place"
+
+
+def test_a_restart_after_a_long_power_loss_is_not_blamed_for_the_missing_failover() -> None:
+    probes = [seen(0, "n1", "primary", 0, "dcs"), seen(30, "n1", "", 0, "dcs")]
+    cause = cause_of(patroni(), probes, Said(s(39), "n1", "patroni", "INFO: doing crash recovery"))
+    assert (cause.rule, cause.step) == (None, "election")

@@ -26,6 +26,7 @@ LINES_MAX: Final = 6
 LEAD_NS: Final = 2 * NS_PER_S
 """A cause is logged shortly before its effect, and some programs log whole seconds only."""
 TRAIL_NS: Final = 3 * NS_PER_S // 2
+_ROUNDING_NS: Final = NS_PER_S // 1000
 _FINDING: Final = "finding"
 _SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")
 _ROUTINE: Final = re.compile(r"in a read-only transaction|Loop time exceeded|request stats")
@@ -93,9 +94,12 @@ class Diagnostician:
         searches = []
         for symptom in symptoms:
             summary = Said(symptom.start_ns, "", _FINDING, finding.summary)
-            searches.append(
-                _Search(symptom, [*logged, *_client_lines(history, symptom), summary], self.kinds)
+            # What is logged while the faults are healed after the workload cannot have kept its clients waiting.
+            is_cut_off = (
+                symptom.kind in ("outage", "no-failover") and symptom.end_ns >= history.end_ns - _ROUNDING_NS
             )
+            lines = [line for line in logged if not is_cut_off or line.at_ns <= symptom.end_ns]
+            searches.append(_Search(symptom, [*lines, *_client_lines(history, symptom), summary], self.kinds))
         for rule in self.rules:
             for search in searches:
                 if self._applies(rule, search.symptom) and (

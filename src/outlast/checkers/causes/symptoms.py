@@ -107,6 +107,10 @@ def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None
     counted = [index for piece in finding.evidence for index in piece.ops]
     failed_ns = ops.invoke_ns[counted] if counted else ops.invoke_ns[~acked]
     in_gap = int(np.count_nonzero((failed_ns >= start_ns) & (failed_ns <= end_ns)))
+    if len({fault.fault for fault in history.faults}) == 1:
+        # One fault that repeats, such as a crash loop, causes several gaps, and the longest stands for all.
+        gaps = np.clip(np.searchsorted(moments, failed_ns) - 1, 0, len(moments) - 2)
+        in_gap = max(in_gap, int(np.count_nonzero(np.diff(moments)[gaps] >= NS_PER_S)))
     # Failures that are spread over the run have another cause than its longest gap.
     return (start_ns, end_ns) if 2 * in_gap >= len(failed_ns) and end_ns - start_ns >= NS_PER_S else None
 
@@ -131,7 +135,7 @@ def _about_primary(
         return Symptom(kind, "", start_ns, end_ns, outcome="no primary was observed")
     old = max(earlier, key=lambda seen: (seen.timeline, seen.at_ns))
     # A probe may see a promotion only after the first client has.
-    during = [seen for seen in probes if start_ns < seen.at_ns <= end_ns + NS_PER_S]
+    during = [seen for seen in probes if start_ns < seen.at_ns <= end_ns + (NS_PER_S if has_ended else 0)]
     facts: set[Fact] = set()
     # A standby can become a primary without a new timeline, and some clusters do not show theirs.
     roles = {seen.node: seen.role for seen in probes if seen.at_ns <= start_ns and seen.role}
@@ -158,7 +162,7 @@ def _about_primary(
         outcome = f"the same node came back as primary at {seconds_in(history, serving.at_ns):.1f} s"
     else:
         facts.add("no-primary")
-        outcome = "no other node was promoted"
+        outcome = "no other node was promoted in that time"
     slow_ns = max(SLOW_ROUTE_NS, (end_ns - start_ns) // 3 if has_ended else 0)
     if serving is not None and end_ns - serving.at_ns >= slow_ns:
         facts.add("slow-route")

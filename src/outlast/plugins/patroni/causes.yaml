@@ -313,7 +313,9 @@ rules:
     remedy: *fail-over-at-once
     fallback: true
     timer: patroni.loop_wait
-    unless: [*was-reset]
+    unless: &host-was-down
+      - *was-reset
+      - {log: fault, node: subject, at: second-half, match: '^(host_|power_loss)'}
 
   - id: restarted-in-place
     explains: [outage, no-failover]
@@ -325,7 +327,7 @@ rules:
     remedy: *fail-over-at-once
     fallback: true
     timer: patroni.loop_wait
-    unless: [*was-reset]
+    unless: *host-was-down
 
   - id: leader-key-ttl
     explains: [outage]
@@ -337,6 +339,7 @@ rules:
     unless:
       - {log: patroni, node: subject, match: 'Leader key released|removed leader (key|lock)|Demoting self \((graceful|immediate)\)'}
       - {log: patroni, node: other, match: 'INFO: DCS is not accessible'}
+      - {log: fault, node: other, at: second-half, match: '^process_.*process=(manager|patroni)'}
     quote:
       - &unreachable {log: patroni, node: other, match: 'Request failed to \S+: GET'}
     remedy: *ttl
