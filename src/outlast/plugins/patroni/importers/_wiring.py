@@ -53,7 +53,7 @@ def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
             )
             walk.draft.expect_same(walk.at(*path), path, text)
     if _record_rules(walk, node) or is_complete:
-        _record_logins(walk)
+        _record_logins(walk, node.name)
 
 
 def _advertised(walk: Walk, section: str) -> tuple[str, int | None]:
@@ -97,7 +97,7 @@ def record_rules(walk: Walk, path: tuple[str, ...], node: str | None) -> None:
     walk.draft.hba.append(HbaRules(at, lines, node))
 
 
-def _record_logins(walk: Walk) -> None:
+def _record_logins(walk: Walk, node: str) -> None:
     def user(role: str) -> str | None:
         name = walk.get_unseen("postgresql", "authentication", role, "username")
         return str(name) if name and not is_template(name) else None
@@ -111,9 +111,9 @@ def _record_logins(walk: Walk) -> None:
     draft, database = walk.draft, str(walk.get_unseen("postgresql", "database") or "postgres")
     draft.logins += [
         NeededLogin("replication", REPLICATION, user("replication")),
-        NeededLogin("Patroni's own connection", database, user("superuser"), origin("use_unix_socket")),
+        NeededLogin("Patroni's own connection", database, user("superuser"), origin("use_unix_socket"), node),
         NeededLogin(
-            "Patroni's timeline check", REPLICATION, user("replication"), origin("use_unix_socket_repl")
+            "Patroni's timeline check", REPLICATION, user("replication"), origin("use_unix_socket_repl"), node
         ),
     ]
     if draft.settings.get(("patroni", "postgresql", "use_pg_rewind"), [False])[0]:

@@ -82,7 +82,8 @@ def compare_hba(draft: Draft, at: At) -> None:
         # If only one server's rules are known, they stand for those of all.
         server = stated.node if len(draft.hba) > 1 else None
         for login in logins:
-            _check_login(draft, stated.at, rules, login, server)
+            if None in (server, login.node) or server == login.node:
+                _check_login(draft, stated.at, rules, login, server)
         if not (clients := _client_rules(draft, rules)) or all(rule.method == "reject" for rule in clients):
             draft.differ(stated.at, "no pg_hba rule admits clients from other hosts", _ADDED)
         if [line for _, line in stated.lines] != [line for _, line in first.lines]:

@@ -33,9 +33,16 @@ class HbaRules:
 
 @dataclass(frozen=True, slots=True)
 class NeededLogin:
-    """A connection that every server must accept. user: None if no file names it. purpose: such as "replication"."""
+    """A connection that the cluster's own programs make.
+
+    Attributes:
+        purpose: For example "replication".
+        user: None if no file names the role.
+        node: The only server that must accept it, or None for all.
+    """
 
     purpose: str
     database: str
     user: str | None
     origin: LoginOrigin = "peer"
+    node: str | None = None
