@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
+from psycopg.conninfo import conninfo_to_dict
+
 from outlast.config.cluster import ClusterSpec
 from outlast.config.serialise import to_document
 from outlast.history.assessment import FindingKind, UntestedItem
@@ -114,13 +116,10 @@ class RepmgrRemedies(RemedyCatalog):
 
     def _connect_timeout(self) -> Iterator[Remedy]:
         if self.is_caused_by("no-connect-timeout"):
-            options = {
-                **settings.connection_options(self.spec),
-                "connect_timeout": settings.CONNECT_TIMEOUT_S,
-            }
+            options = settings.connection_options(self.spec) | conninfo_to_dict(settings.CONNECTION_OPTIONS)
             yield Remedy(
                 {"repmgr.conninfo": " ".join(f"{name}={value}" for name, value in options.items())},
-                f"A health check fails if it cannot connect within {settings.CONNECT_TIMEOUT_S} s.",
+                "A health check fails if the primary does not respond for a few seconds.",
             )
 
     def for_needless_failover(self) -> Iterator[Remedy]:

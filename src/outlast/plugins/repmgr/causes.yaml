@@ -74,23 +74,24 @@ rules:
     permanent: true
 
   # repmgr adds a connect_timeout of its own to its attempts to reconnect, but not to the check that starts them.
+  # Depending on the moment of the failure, that check blocks while it connects or in a query on its open connection.
   - id: no-connect-timeout
     explains: [outage, no-failover]
     settings:
       repmgr.connection_check_type: 'ping|connection|'
       repmgr.conninfo: '(?!.*(connect_timeout|tcp_user_timeout)=[1-9]).+'
     cause: >-
-      repmgrd did not notice in time that {node} was unreachable. Its conninfo has no connect_timeout, so its health
-      check waited for the operating system to give up on the connection; {outcome}.
+      repmgrd did not notice in time that {node} was unreachable. Its conninfo has no connect_timeout and no
+      tcp_user_timeout, so its health check kept waiting for a response; {outcome}.
     when:
       - {log: fault, node: subject, lasting: true, match: *silent}
     unless:
       - {log: repmgrd, node: other, at: first-quarter, match: *upstream-lost}
       - {log: fault, node: other, match: '^(host_|process_|power_loss)'}
     quote:
-      - {log: repmgrd, node: other, match: 'unable to ping'}
+      - {log: repmgrd, node: other, match: 'unable to ping|unable to determine if server is in recovery'}
       - {log: repmgrd, node: other, match: *upstream-lost}
-    remedy: Add connect_timeout=2 to conninfo in the repmgr.conf of every node.
+    remedy: Add connect_timeout, tcp_user_timeout and keepalives to conninfo in the repmgr.conf of every node.
     permanent: true
 
   - id: promotion-failed
