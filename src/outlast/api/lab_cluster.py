@@ -368,7 +368,7 @@ class OwnCluster(ClusterHandle):
         # The defaults are for Outlast's own clients. A program that cannot follow them would be refused.
         if rate == "200/s" and not getattr(WORKLOADS.get(workload), "takes_rate", True):
             rate = None
-        if clients == 4 and workload == "command":
+        if clients == 4 and not getattr(WORKLOADS.get(workload), "takes_clients", True):
             clients = 1
         try:
             rate_per_s = None if rate is None else parse_rate_per_s(rate)

@@ -26,6 +26,7 @@ from outlast.errors import UnavailableError
 from outlast.experiments.campaigns.executor import Executor, judged, together
 from outlast.experiments.campaigns.search import describe
 from outlast.history.history import History
+from outlast.workloads import WORKLOADS
 
 SUSPECTS: Final = 2
 UNREPLICATED_S: Final = 1.0
@@ -145,7 +146,7 @@ def _fewer_clients(case: Reproducer) -> Reproducer:
         case,
         lambda load: (
             load
-            if load.name == "command"
+            if not getattr(WORKLOADS.get(load.name), "takes_clients", True)
             else replace(load, clients=replace(load.clients, follow=-(-load.clients.follow // 4)))
         ),
     )

@@ -10,9 +10,9 @@ from typing import Final
 from outlast.clock import now_ns, seconds_between
 from outlast.history.op import Outcome
 from outlast.plugins.postgres.clients.own_program import _LINE, ProgramWorker
-from outlast.plugins.postgres.workloads.pgbench import _PROGRESS
 from outlast.workloads.config import WorkerConfig
 
+_PROGRESS: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
 _TOTAL: Final = re.compile(r"number of transactions actually processed: ([0-9]+)")
 _FINISH_S: Final = 2.0
 

@@ -32,6 +32,7 @@ class CommandWorkload(ProgramWorkload):
         Parameter("argv", "list", None, "the program to run, followed by its arguments"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
+    takes_clients: ClassVar[bool] = False
     unjudged_limits: ClassVar[tuple[str, ...]] = ("replicas_equal",)
     """Outlast compares only the tables of its own workloads, and does not know the program's."""
 

@@ -7,7 +7,6 @@ transactions once a second, so the outage is measured to a second. Its tables ar
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Final
@@ -24,7 +23,6 @@ if TYPE_CHECKING:
 
 FOREVER_S: Final = 864000
 _RATE_PER_S_MIN: Final = 5
-_PROGRESS: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
 
 # pgbench's own tables, made in SQL so that they are made where and as whom all others are.
 _TABLES: Final = (
@@ -101,6 +99,8 @@ class PgbenchWorkload(ProgramWorkload):
 
     def heard(self, line: str) -> Outcome | None:
         """A line of progress is a second with transactions, or one without."""
+        from outlast.plugins.postgres.clients._pgbench_worker import _PROGRESS
+
         progress = _PROGRESS.match(line)
         if progress is None:
             return None
