@@ -113,7 +113,9 @@ async def test_a_load_is_judged_and_touches_no_table_of_the_same_name_and_leaves
     assert theirs == [(7,)]
     assert (done.json.get("acked_lost"), done.json.get("replicas_equal")) == (0, True), done
     history, _document = load_run(Path(done.json["store"]))
-    assert {history.ops.node_name(op) for op in range(len(history.ops))} - {""} == {await stranger.primary()}
+    assert {history.ops.node_name(op) for op in range(len(history.ops))} - {None} == {
+        await stranger.primary()
+    }
     assert await left_behind(cluster) == []
     assert lookup.labs() == ("theirs",)
 

@@ -13,6 +13,7 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.durability.writes import missing_writes, seconds_in
+from outlast.history.access import _BOOKKEEPING, with_function
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Outcome
 from outlast.report.nodes import node_names, stretches
@@ -40,7 +41,7 @@ def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -
     def columns(at_ns: I64) -> I64:
         return np.clip((at_ns - start_ns) * width // max(1, end_ns - start_ns), 0, width - 1)
 
-    acknowledged = done & ops.outcome_is(Outcome.OK)
+    acknowledged = done & ops.outcome_is(Outcome.OK) & ~with_function(ops, *_BOOKKEEPING)
     writes, faults = np.full(width, " "), np.full(width, " ")
     writes[columns(ops.complete_ns[acknowledged])] = "#"
     for _, missing in missing_writes(history):

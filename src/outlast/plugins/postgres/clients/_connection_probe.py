@@ -9,14 +9,16 @@ host that committed last. If that fails, it tries the route's other hosts, all a
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import os
 import select
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from psycopg import OperationalError, pq
 
@@ -85,6 +87,15 @@ def probing_connections(config: WorkerConfig) -> Iterator[None]:
             thread.join()
 
 
+def _connect_poll_without_gil() -> Callable[[Any], int]:
+    """Return PQconnectPoll. psycopg's compiled wrapper keeps the GIL, so each SCRAM login would stall the workload."""
+    try:
+        poll = ctypes.CDLL(sys.modules[pq.PGconn.__module__].__file__).PQconnectPoll
+    except (OSError, AttributeError, KeyError):  # the pure Python wrapper, which releases it
+        return pq.PGconn.connect_poll
+    return lambda pgconn: int(poll(ctypes.c_void_p(pgconn.pgconn_ptr)))
+
+
 class _Probe:
     def __init__(self, config: WorkerConfig, record: Callable[[ConnectionAttempt], object]) -> None:
         self._hosts = [
@@ -92,6 +103,7 @@ class _Probe:
         ]
         """The host that committed last comes first."""
         self._record = record
+        self._connect_poll = _connect_poll_without_gil()
         self._period_ns = int(config.probe_period_s * NS_PER_S)
         self._login_ns = int(config.probe_timeout_s * NS_PER_S) or NEVER
         self._open: list[_Attempt] = []
@@ -156,7 +168,7 @@ class _Probe:
                 return
 
     def _log_in(self, attempt: _Attempt, session: _Session) -> None:
-        status = session.pgconn.connect_poll()
+        status = self._connect_poll(session.pgconn)
         if status == pq.PollingStatus.FAILED:
             self._close(attempt, session, "refused", session.pgconn.get_error_message())
         elif now_ns() - attempt.start_ns > self._login_ns:
