@@ -262,7 +262,10 @@ async def test_an_assessment_copies_the_live_configuration_and_changes_nothing(
         "postgresql: {connect_address: '192.0.2.7:5432'}\n"
     )
     filled = await read_subject(["theirs", str(node_file)])
-    assert filled.spec == replace(spec, watchdog=True, dcs=filled.spec.dcs) and len(filled.spec.dcs) == 3
+    assert (
+        filled.spec == replace(spec, watchdog=True, dcs=filled.spec.dcs, differences=filled.spec.differences)
+        and len(filled.spec.dcs) == 3
+    )
     assert not any("watchdog" in warning for warning in filled.warnings)
     assert "192.0.2" not in f"{to_document(filled.spec)} {filled.warnings}"
     assert await state() == before

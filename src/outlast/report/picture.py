@@ -13,7 +13,7 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.durability.writes import missing_writes, seconds_in
-from outlast.history.access import _BOOKKEEPING, with_function
+from outlast.history.access import _BOOKKEEPING, reads, with_function
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Outcome
 from outlast.report.nodes import node_names, stretches
@@ -42,6 +42,8 @@ def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -
         return np.clip((at_ns - start_ns) * width // max(1, end_ns - start_ns), 0, width - 1)
 
     acknowledged = done & ops.outcome_is(Outcome.OK) & ~with_function(ops, *_BOOKKEEPING)
+    if (written := acknowledged & ~reads(ops)).any():  # reads may go on during an outage
+        acknowledged = written
     writes, faults = np.full(width, " "), np.full(width, " ")
     writes[columns(ops.complete_ns[acknowledged])] = "#"
     for _, missing in missing_writes(history):

@@ -141,12 +141,18 @@ def _overview(out: Lines, run: RunReport, summary: RunSummary, *more: Span) -> N
         *more,
         (run.postgresql.warning or "", "bold yellow"),
         (run.fast_forward_note, "bold yellow"),
+        (_accepted_note(run), "bold yellow"),
     )
     out.line()
     for line in run.picture:
         out.line((f"  {line}", ""))
     if run.picture:
         out.line()
+
+
+def _accepted_note(run: RunReport) -> str:
+    check = run.check(DIFFERENCES_CHECK)
+    return f"{check.summary.capitalize()}." if check and check.verdict is Verdict.PASS else ""
 
 
 def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:

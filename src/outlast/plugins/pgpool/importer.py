@@ -207,6 +207,7 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
     nodes = listed_nodes(draft, [list(servers.values())])
     for place, (number, server) in enumerate(servers.items()):
         node, parts = nodes[server], backends[number]
+        draft.expect_unique(server.at, f"the backend {node.name} in {server.at.file}")
         draft.accept(server.at, f"the node {node.name} (Pgpool-II backend {number})")
         for part, line in parts.items():
             if part == "port":

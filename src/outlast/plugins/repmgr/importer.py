@@ -13,7 +13,7 @@ from pydantic import JsonValue
 
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.postgres.importers._harmless import LOGGING
+from outlast.plugins.postgres.importers._harmless import LOGGING, is_volatile
 from outlast.plugins.postgres.importers._hba import REPLICATION
 from outlast.plugins.postgres.importers._records import NeededLogin
 from outlast.plugins.postgres.importers._topology import machine_of
@@ -147,9 +147,9 @@ def _check_identity(
             "all of the lab's nodes reach each other",
         )
     if line := lines.get("node_id"):
-        if (taken := f"node_id {line.value}") in draft.supplied:
-            draft.differ(line.at, f"two nodes have {shown(taken)}", "each node in the lab has its own")
-        draft.supply(taken)
+        draft.expect_unique(line.at, f"the node_id {shown(line.value)}")
+    if (line := lines.get("data_directory")) and is_volatile(line.value):
+        draft.differ(line.at, "a reboot may empty this data directory", "the lab keeps its data")
     replicator = lines["replication_user"].value if "replication_user" in lines else user
     database = options.get("dbname") or user or "postgres"
     draft.logins += [

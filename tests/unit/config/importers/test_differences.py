@@ -44,7 +44,25 @@ def test_a_sound_configuration_has_only_harmless_differences(tmp_path, files, ro
     assert imported(tmp_path, {}).spec == spec  # the cluster file in the directory changes nothing
 
 
+NAMED = edited(edited(PATRONI, "192.0.2.11:", "pg1.example.org:"), "192.0.2.12:", "pg2.example.org:")
+CONTAINERS = edited(edited(NAMED, ".example.org", ""), "192.0.2.21", "store")
+CONTAINERS["compose.yml"] = """\
+services:
+  store: {image: bitnami/etcd}
+  pg1: {image: example/patroni, volumes: ["./pg1.yml:/patroni.yml", "one:/data"]}
+  pg2: {image: example/patroni, volumes: ["./pg2.yml:/patroni.yml", "two:/data"]}
+  front: {image: haproxy, volumes: ["./haproxy.cfg:/haproxy.cfg:ro"]}
+"""
 MISTAKES = {
+    "compose.yml:4: the data volume one is used twice": edited(CONTAINERS, "two:", "one:"),
+    "compose.yml:4: the volume at /data is temporary or read-only": edited(
+        CONTAINERS, "two:/data", "two:/data:ro"
+    ),
+    "no DCS container has the address stor:2379": edited(CONTAINERS, "store:2379", "stor:2379"),
+    "HAProxy connects to pg2.example.net": edited(NAMED, "pg2.example.org", "pg2.example.net", "haproxy"),
+    "binds the port for writes too": edited(PATRONI, "frontend ", "listen stats\n  bind :5000\nfrontend "),
+    "a reboot may empty this data directory": edited(PATRONI, "/data/billing", "/dev/shm/billing"),
+    "work_mem": edited(PATRONI, "log_directory: /var/log/postgresql", "work_mem: 4G", "pg2"),
     "pg1.yml:10: the DCS runs on the same host as pg1": edited(PATRONI, ".21:2379", ".11:2379"),
     "pg1.yml:10: the DCS runs on the same host as pg2": edited(PATRONI, "192.0.2.21:", "pg2.example.org:"),
     "pg1.yml:10: the files list 2 DCS members": edited(PATRONI, ":2379", ":2379,192.0.2.22:2379"),
@@ -55,7 +73,7 @@ MISTAKES = {
     ),
     "pg2.yml:28: postgresql.listen is 127.0.0.1": edited(PATRONI, "0.0.0.0:5432", "127.0.0.1:5432", "pg2"),
     "pg2.yml:35: postgresql.authentication.replication differs": edited(PATRONI, "second-", "third-", "pg2"),
-    "pg2.yml: bootstrap.dcs.failsafe_mode is set in pg1.yml": edited(
+    "pg2.yml: this node lacks what bootstrap.dcs.failsafe_mode sets at pg1.yml:18": edited(
         PATRONI, "failsafe_mode: true", "", "pg2"
     ),
     "pg2.yml:3: two nodes are named pg1": edited(PATRONI, "name: pg2", "name: pg1"),
@@ -79,6 +97,12 @@ def test_a_repair_is_one_decisive_difference_with_its_place(tmp_path, expected):
     (found,) = decisive(tmp_path, MISTAKES[expected])
     assert expected in found
     assert "-secret" not in written(imported(tmp_path, {}).spec)
+
+
+def test_containers_on_separate_networks_are_decisive(tmp_path):
+    assert decisive(tmp_path, CONTAINERS) == []
+    apart = decisive(tmp_path, edited(CONTAINERS, "pg2: {", "pg2: {networks: [other], "))
+    assert "compose.yml:4: pg2 shares no network" in apart[-1]
 
 
 def test_pgpools_failover_command_is_decisive(tmp_path):

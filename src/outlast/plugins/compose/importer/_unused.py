@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
+from itertools import product
 from typing import Final
 
-from outlast.config.importers.base import Action, At, is_secret
+from outlast.config.importers.base import Action, At, is_secret, shown
 from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.compose.importer.purpose import JOB, OTHER, SERVER
 from outlast.plugins.compose.importer.selection import Classified
 from outlast.plugins.compose.importer.services import PROXIES
@@ -51,6 +53,9 @@ _HARMLESS_KEYS: Final = (
     ),
     *("stdin_open", "working_dir", "pull_policy", "command", "entrypoint"),
 )
+_DATA_DIRECTORY: Final = re.compile(
+    r"data(/|$)|pgroot|^/(var/lib|bitnami)/(postgresql|pgsql|patroni|etcd)(/|$)"
+)
 _PLAIN_COMMAND: Final = re.compile(
     r"(exec )?(\S*python3? )?(\S*/)?(patroni(\.py)?|etcd|haproxy|pgbouncer|pgpool|postgres|-\S+)( [^;&|`]*)?"
 )
@@ -60,6 +65,10 @@ def note_rest(members: Sequence[Classified], draft: Draft) -> None:
     """Give a note to each container, and to each variable and key of the cluster's own, that has none yet."""
     noted = {note.at for note in draft.notes}
     used = {note.at for note in draft.notes if note.action is Action.TAKEN}
+    _note_wiring(
+        draft,
+        [one for one in members if one.container.at in used and one.purpose in (SERVER, "etcd", *PROXIES)],
+    )
     for member in members:
         container = member.container
         found = container.find(runs(_VIRTUAL_IP))
@@ -74,6 +83,26 @@ def note_rest(members: Sequence[Classified], draft: Draft) -> None:
             draft.leave_out(container.at, why, harmless=_OBSERVERS.search(container.labels) is not None)
         elif container.at in used and member.purpose in (SERVER, "etcd", *PROXIES):
             _note_member(draft, container, noted)
+
+
+def _note_wiring(draft: Draft, members: Sequence[Classified]) -> None:
+    """Record the members that a server cannot reach, and the data volumes that are shared or lose writes."""
+    for server, other in product((one.container for one in members if one.purpose == SERVER), members):
+        mine, theirs = (
+            set(as_mapping(one.service.get("networks"))) or {"default"} for one in (server, other.container)
+        )
+        if not mine & theirs:
+            yours = f"{server.name} shares no network with some other members"
+            draft.differ(server.place("networks"), yours, "the lab has one network")
+    for container in (one.container for one in members if one.purpose not in PROXIES):
+        for target, mount in as_mapping(container.service.get("volumes")).items():
+            if not _DATA_DIRECTORY.search(target) or "." in target.rpartition("/")[2]:
+                continue
+            if "loses_writes" in mount:
+                yours = f"the volume at {shown(target)} is temporary or read-only"
+                draft.differ(container.place("volumes"), yours, "the lab keeps its data")
+            elif source := mount.get("path") or mount.get("volume"):
+                draft.expect_unique(container.at, f"the data volume {source}")
 
 
 def _note_member(draft: Draft, container: Container, noted: Collection[At]) -> None:

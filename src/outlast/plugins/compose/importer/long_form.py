@@ -119,11 +119,14 @@ def _volume(entry: Any, folder: Path) -> tuple[str, Replaced]:
     if isinstance(entry, dict):
         target = entry["target"]
         source, is_bind = entry.get("source") or Text("", target.at), entry.get("type") == "bind"
+        keeps_writes = entry.get("type") != "tmpfs" and entry.get("read_only") != "true"
     else:
         parts = entry.split(":")
         source, target = Text(parts[0] if parts[1:] else "", entry.at, entry.unset), parts[:2][-1]
         is_bind = source.startswith((".", "/", "~"))
-    return target.rstrip("/"), Replaced({"path": _path(source, folder)} if is_bind else {"volume": source})
+        keeps_writes = "ro" not in "".join(parts[2:]).split(",")
+    mount = {"path": _path(source, folder)} if is_bind else {"volume": source}
+    return target.rstrip("/"), Replaced(mount if keeps_writes else {**mount, "loses_writes": source})
 
 
 def _config(entry: Any, below: str) -> tuple[str, Text]:

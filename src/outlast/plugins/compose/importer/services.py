@@ -33,6 +33,11 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
         draft.change(other.at, f"the lab runs only one {kind} service, {name}", harmless=kind not in PROXIES)
     if kind in PROXIES:
         _take_configuration(draft, kind, container)
+    writes = {port for port, purpose in draft.binds.items() if not purpose} if kind == "haproxy" else set()
+    if writes and (ports := _ports(container)) and not writes & {target for _, target, _ in ports}:
+        draft.differ(
+            container.place("ports"), "HAProxy's port for writes is not published", "the lab's clients use it"
+        )
     for published, target, entry in _ports(container):
         purpose = (
             (draft.binds or _HAPROXY_PORTS).get(target)

@@ -12,6 +12,7 @@ from typing import Final
 from outlast.config.importers.base import At, Source, shown
 from outlast.history.wording import plural
 from outlast.plugins.etcd.section import OPTIONS
+from outlast.plugins.postgres.importers._harmless import is_volatile
 from outlast.plugins.postgres.importers._other_files import note_unread
 from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
 from outlast.plugins.postgres.importers.draft import Draft, host_and_port, words_of
@@ -82,22 +83,42 @@ def options_in(source: Source) -> Iterator[tuple[str, tuple[str, At]]]:
 
 def take_etcd_options(draft: Draft, options: Options, member: At) -> None:
     """Take the options that a lab's etcd can have."""
+    _check_identity(draft, options)
     with draft.copy_of("etcd", member):
         for name, (value, at) in options.items():
             if name in OPTIONS and draft.system == "patroni" and re.fullmatch(OPTIONS[name][1][0], value):
                 draft.take(at, ("etcd", name), value)
             elif name.endswith("-urls") and not all(url.startswith("http://") for url in words_of(value)):
                 draft.leave_out(at, "the lab's etcd uses plain HTTP")
-            elif name.startswith("listen-") and name != "listen-metrics-urls" and _is_local(value):
-                if name == "listen-client-urls" or len(draft.dcs) > 1:
+            elif name.endswith(("client-urls", "peer-urls")) and _is_local(value):
+                if name.endswith("client-urls") or len(draft.dcs) > 1:
                     draft.differ(
-                        at, "etcd accepts only local connections", "all of the lab's hosts can reach its etcd"
+                        at, f"{name} has only local addresses", "all of the lab's hosts can reach its etcd"
                     )
             else:
                 harmless = bool(_HARMLESS.fullmatch(name)) or value == "" or (name, value) in _DEFAULTS
                 draft.leave_out(at, "the lab's etcd does not use this option", harmless=harmless)
                 if name in ("initial-cluster", "initial-cluster-token"):
                     draft.expect_same(at, ("etcd", name), ",".join(sorted(words_of(value))))
+
+
+def _check_identity(draft: Draft, options: Options) -> None:
+    """Record what would keep a member from joining the others, or from keeping its data."""
+    lab = "the lab's members form one cluster and keep their data"
+    values = {name: value for name, (value, _) in options.items()}
+    for name in ("name", "advertise-client-urls", "initial-advertise-peer-urls"):
+        if values.get(name):
+            draft.expect_unique(options[name][1], f"etcd's {name} {shown(values[name])}")
+    if is_volatile(values.get("data-dir")):
+        draft.differ(options["data-dir"][1], "a reboot may empty this data directory", lab)
+    peers = list(words_of(values.get("initial-cluster", "")))
+    listening = list(map(host_and_port, words_of(values.get("listen-peer-urls", "localhost:2380"))))
+    for url in words_of(values.get("initial-advertise-peer-urls", "")) if peers[1:] else ():
+        at, (host, port) = options["initial-advertise-peer-urls"][1], host_and_port(url)
+        if "name" in values and f"{values['name']}={url}" not in peers:
+            draft.differ(at, "initial-cluster lacks this member's name with this URL", lab)
+        elif not may_reach(host, [own for own, number in listening if number == port]):
+            draft.differ(at, "etcd does not listen on the peer URL that it advertises", lab)
 
 
 def _hosts(urls: str) -> list[str]:

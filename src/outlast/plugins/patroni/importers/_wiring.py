@@ -11,6 +11,7 @@ from patroni.utils import parse_bool
 
 from outlast.config.importers.base import shown
 from outlast.plugins.patroni.importers.servers import is_template, live_config
+from outlast.plugins.postgres.importers._harmless import is_volatile
 from outlast.plugins.postgres.importers._hba import REPLICATION
 from outlast.plugins.postgres.importers._records import HbaRules, LoginOrigin, NeededLogin
 from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach
@@ -33,9 +34,9 @@ def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
     """Record what would keep the nodes apart. is_complete: no container's variables add to the file."""
     for section in _PORTS:
         _check_address(walk, section, is_complete=is_complete)
+    database, api = _advertised(walk, "postgresql"), _advertised(walk, "restapi")
+    node.api_port = api[1] if api[0] else None
     if is_complete:
-        database, api = _advertised(walk, "postgresql"), _advertised(walk, "restapi")
-        node.api_port = api[1] if api[0] else None
         if database[0] not in WILDCARDS and not may_reach(database[0], [api[0]]):
             yours = "restapi and postgresql advertise different hosts"
             walk.draft.differ(walk.at("restapi", "connect_address"), yours, _LAB)
@@ -44,6 +45,9 @@ def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
                 walk.draft.differ(
                     walk.at(), f"{'.'.join(key)} is not set", "the lab supplies it", harmless=True
                 )
+    if is_volatile(walk.get_unseen("postgresql", "data_dir")):
+        at = walk.at("postgresql", "data_dir")
+        walk.draft.differ(at, "a reboot may empty this data directory", "the lab keeps its data")
     for path in _SHARED:
         if (value := walk.get_unseen(*path)) is not None:
             text = (
@@ -106,7 +110,7 @@ def _record_logins(walk: Walk, node: str) -> None:
         if parse_bool(walk.get_unseen("postgresql", switch)):
             return "socket"
         hosts = words_of(host_and_port(str(walk.get_unseen("postgresql", "listen") or "*"))[0])
-        return "loopback" if {"*", "localhost", "0.0.0.0", "127.0.0.1"} & set(hosts) else "own address"
+        return "loopback" if {"*", "localhost", "0.0.0.0", "127.0.0.1", "::"} & set(hosts) else "own address"
 
     draft, database = walk.draft, str(walk.get_unseen("postgresql", "database") or "postgres")
     draft.logins += [

@@ -31,6 +31,9 @@ _DATABASE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 _SECTION: Final = re.compile(r"\s*\[([\w.-]+)(?::(\w+))?\]\s*(?:[#;].*)?")
 _RANGE: Final = re.compile(r"\[(\d{1,9}|[a-z]):(\d{1,9}|[a-z])(?::([1-9]\d{0,8}))?\]")
 _REFERENCE: Final = re.compile(r"\{\{\s*(\w+)\s*(?:\|\s*(?:int|bool|string)\s*)*\}\}")
+_OF_ONE_HOST: Final = re.compile(
+    r"ansible_\w+|hostname|nodename|bind_address|patroni_(tags|replicatefrom)|\w+_seq|pg_(role|upstream|offline_query)"
+)
 _DECISIVE: Final = re.compile(
     r"synchronous|sync_(mode|repl|standby)|patroni\w*_(ttl|loop_wait|retry_timeout|dcs|config|bootstrap)$"
 )
@@ -232,7 +235,8 @@ class Settings:
         return variable
 
     def leave_out_rest(self, why: str) -> None:
-        """Note every variable that was not used."""
+        """Note every variable that was not used, and the proxies."""
+        _note_proxies(self.draft)
         for name, variable in self.variables.items():
             if name == VAULT:
                 self.draft.warn(variable.at, "this file is encrypted, so its variables were not imported")
@@ -272,10 +276,19 @@ def is_jinja(value: JsonValue) -> bool:
     return isinstance(value, str) and ("{{" in value or "{%" in value)
 
 
+def _note_proxies(draft: Draft) -> None:
+    """Record that the lab does not lay the proxies out as the playbook does."""
+    for kind, at in draft.services.values():
+        if kind in ("haproxy", "pgbouncer"):
+            lab = "the lab runs one, on its own host and without a virtual IP"
+            draft.differ(at, f"the playbook places and configures {kind}", lab)
+
+
 def warn_if_hosts_differ(draft: Draft, hosts: Iterable[Variables], names: Iterable[str]) -> None:
     """Warn about cluster-wide variables in which a host differs from the first, whose values the lab uses."""
     first, *others = hosts
-    for name in names:
+    own = (name for other in others for name in other if not _OF_ONE_HOST.fullmatch(name))
+    for name in dict.fromkeys((*names, *own)):
         for variable in (other[name] for other in others if name in other):
             if name not in first or first[name].value != variable.value:
                 draft.warn(variable.at, f"{name} differs between hosts; the lab uses the primary's value")

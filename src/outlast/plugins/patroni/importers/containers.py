@@ -12,7 +12,7 @@ from textwrap import dedent
 from typing import Final
 
 from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.config.importers.base import At, Source
+from outlast.config.importers.base import At, Source, shown
 from outlast.config.importers.importer import ReadsNodes
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
@@ -34,7 +34,7 @@ from outlast.plugins.postgres.importers.draft import (
 )
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import note_unfilled_version
-from outlast.plugins.postgres.importers.walk import last_key_wins
+from outlast.plugins.postgres.importers.walk import Walk, last_key_wins
 
 _PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
 _NODE_VARIABLE: Final = re.compile(
@@ -201,7 +201,18 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
     importer = IMPORTERS["patroni"]  # a plugin may have put its own in place
     read = importer.read_node if isinstance(importer, ReadsNodes) else read_patroni
     read(document, source.file, draft, node)
+    walk = Walk(document, draft, source.file)
+    for section in ("postgresql", "restapi"):
+        address = walk.text(section, "connect_address")
+        if address and not container.variable(f"PATRONI_{section.upper()}_CONNECT_ADDRESS"):
+            _check_own(draft, container, address, walk.at(section, "connect_address"))
     return True
+
+
+def _check_own(draft: Draft, container: Container, address: str, at: At) -> None:
+    if not container.is_named_in(address):
+        yours = f"{shown(address)} is not an address of the container {container.name}"
+        draft.differ(at, yours, "in the lab, all nodes can reach each other")
 
 
 def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[str]) -> None:
@@ -244,6 +255,7 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
         draft.take(scope.at, ("name",), cluster_name(scope), precedence=Precedence.OVERRIDE)
     if address := container.variable("PATRONI_POSTGRESQL_CONNECT_ADDRESS"):
         host = host_and_port(address, 5432)[0]
+        _check_own(draft, container, address, address.at)
         node.hosts |= set() if host in ("", "localhost", "127.0.0.1", "0.0.0.0") else {host}
         draft.accept(address.at, f"the node {node.name}")
     used = " ".join(source.text for file in container.files if (source := file.source))
@@ -312,6 +324,11 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
     kind = next((kind for kind in ("etcd", "consul", "zookeeper") if kind in cluster.others), None)
     members = cluster.others.get(kind or "", [])
     named = [member for member in members if member.is_named_in(" ".join(draft.dcs))]
+    for address, at in draft.dcs.items() if members else ():
+        if not any(member.is_named_in(address) for member in members):
+            draft.differ(
+                at, f"no DCS container has the address {shown(address)}", "the lab's nodes reach all members"
+            )
     if named:
         peers = " ".join([*named[0].env.values(), *(script.text for script in named[0].startup)])
         joined = [member for member in members if member in named or member.is_named_in(peers)]
@@ -335,9 +352,13 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
             for key, value in member.env.items()
             if key[:5] == "ETCD_"
         }
-        take_etcd_options(
-            draft, options | {k: v for part in member.command for k, v in options_in(part)}, member.at
-        )
+        options |= {name: stated for part in member.command for name, stated in options_in(part)}
+        take_etcd_options(draft, options, member.at)
+        peers = options.get("initial-cluster", ("",))[0]
+        if members[1:] and not all(other.is_named_in(peers) for other in members):
+            draft.differ(
+                member.at, "no initial-cluster lists all etcd members", "the lab's members form one cluster"
+            )
     if not members and len(draft.dcs) <= 1:
         _take_colocated_store(draft, cluster)
     if kind not in (None, "etcd") and not stated:

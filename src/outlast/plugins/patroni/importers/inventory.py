@@ -194,9 +194,11 @@ def _node(settings: Settings, host: str, at: At, *, is_primary: bool) -> None:
     address = next(
         filter(is_address, (text.get("bind_address", ""), host, text.get("ansible_host", ""))), host
     )
+    draft.expect_unique(at, f"the address {address}")
     if any(address in node.hosts and node.at.file == at.file for node in draft.nodes):
         address = host  # hosts behind one SSH address are still separate nodes
     node = draft.node(text.get("hostname") or ("" if is_address(host) else host), address, 5432, at)
+    draft.expect_unique(at, f"the node name {node.name}")
     if is_primary:
         if any(other.role == "primary" and other is not node for other in draft.nodes):
             raise at.error(

@@ -11,7 +11,13 @@ from typing import Final
 
 from outlast.config.importers.base import shown
 from outlast.history.wording import joined
-from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
+from outlast.plugins.postgres.importers._topology import (
+    WILDCARDS,
+    in_other_domains,
+    machine_of,
+    may_reach,
+    nodes_on,
+)
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, host_and_port, is_address
 from outlast.plugins.postgres.importers.haproxy_file import PATRONI_PORT, Line, Section, Server
 
@@ -63,6 +69,7 @@ def compare_servers(
     is_checked = any("check" in server.options for server, _ in listed)
     for server, node in listed:
         name, port = shown(server.name), server.port
+        draft.expect_unique(server.at, f"the server name {name} in {server.at.file}")
         if not _is_host_of(server.database_host, node, known.get(node.name)):
             draft.differ(
                 server.at,
@@ -86,6 +93,8 @@ def _may_lead(node: DraftNode) -> bool:
 
 
 def _is_host_of(host: str, node: DraftNode, known: set[str] | None) -> bool:
+    if node.endpoint and machine_of(host) == machine_of(node.endpoint[0]):
+        return not in_other_domains(host, node.endpoint[0])
     if not known or machine_of(host) in (machine_of(own.partition(":")[0]) for own in known):
         return True
     own = node.endpoint[0] if node.endpoint else next(filter(is_address, sorted(known)), node.name)
@@ -99,6 +108,7 @@ def compare_entry(draft: Draft, backend: Section, frontends: Sequence[Section]) 
     if not binds:
         draft.differ(backend.at, "no bind line leads to HAProxy's backend for writes", lab)
     hosts = [host_and_port("".join(line.words[1:2]))[0] for line in binds]
+    draft.proxy_hosts += hosts
     for line, host in zip(binds, hosts, strict=True):
         if set(line.words[2:]) - {"v4v6"}:
             draft.differ(line.at, "this bind line has options", lab)
@@ -116,3 +126,19 @@ def compare_entry(draft: Draft, backend: Section, frontends: Sequence[Section]) 
         )
     if backend.asks_patroni and draft.system != "patroni" and check:
         draft.differ(check.at, "an HTTP service reports each node's role", "the lab uses its own role check")
+
+
+def compare_ports(draft: Draft, frontends: Sequence[Section], sections: Sequence[Section]) -> None:
+    """Record the other sections that bind the port for writes. The kernel would spread the clients among them."""
+    binds = [
+        (section in frontends, line.at, *host_and_port(address))
+        for section in sections
+        for line in section.all("bind")
+        for address in "".join(line.words[1:2]).split(",")
+    ]
+    for is_for_writes, at, host, port in binds:
+        own = [other for writes, _, other, number in binds if writes and number == port]
+        if not is_for_writes and own and (host in WILDCARDS or may_reach(host, own)):
+            draft.differ(
+                at, "this section binds the port for writes too", "the lab has a separate port for writes"
+            )

@@ -8,7 +8,7 @@ from typing import Final
 from outlast.config.formats.base import Path
 
 _MONITORING: Final = (
-    r"pg_stat_\w+|auto_explain|"
+    r"pg_stat_(statements|kcache|monitor)|auto_explain|"
     r"pg_qualstats|pg_wait_sampling|pg_buffercache|pg_store_plans|pgaudit|powa|bg_mon"
 )
 LIBRARIES: Final = re.compile(_MONITORING)
@@ -27,6 +27,11 @@ PARAMETERS: Final = re.compile(
     r"|default_statistics_target|default_toast_compression|wal_compression|dynamic_shared_memory_type"
 )
 """PostgreSQL's parameters, in lower case."""
+
+OF_THE_MACHINE: Final = re.compile(
+    r"(log_)?timezone|default_text_search_config|(default_toast|wal)_compression|dynamic_shared_memory_type|huge_page\w+"
+)
+"""Those of which this machine may reject a value that the user's accepts. Any other rejection may stop hers too."""
 
 LOGGING: Final = re.compile(
     r"log([_-]\w+|file|dir|ging_collector)|syslog\w*|verbose|debug_level|print_timestamp|stats_period"
@@ -53,3 +58,8 @@ def is_password(name: str) -> bool:
         re.search(r"(pass(word|wd|file)?|authkey|token)(_file|_superuser|_admin|_standby|\d+)?$", name, re.I)
         is not None
     )
+
+
+def is_volatile(directory: object) -> bool:
+    """Return whether a data directory is in a place that a reboot usually empties."""
+    return re.match(r"/(dev/shm|tmp|run|var/run)(/|$)", str(directory)) is not None

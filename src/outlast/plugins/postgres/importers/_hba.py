@@ -18,7 +18,7 @@ from outlast.config.importers.base import At, Source, shown
 from outlast.history.wording import joined
 from outlast.plugins.postgres.importers._records import HbaRules, NeededLogin
 from outlast.plugins.postgres.importers._topology import machine_of, nodes_on
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
 from outlast.plugins.postgres.importers.postgres import TLS_ON, take_hba
 from outlast.plugins.postgres.servers.access import REPLICATOR
 from outlast.plugins.postgres.servers.hba import PASSWORD_METHODS, HbaRule, parse_rule
@@ -86,6 +86,11 @@ def compare_hba(draft: Draft, at: At) -> None:
                 _check_login(draft, stated.at, rules, login, server)
         if not (clients := _client_rules(draft, rules)) or all(rule.method == "reject" for rule in clients):
             draft.differ(stated.at, "no pg_hba rule admits clients from other hosts", _ADDED)
+        for host in filter(is_address, draft.proxy_hosts):
+            if not any(isinstance(rule.address, str) or _contains(rule, host) for rule in clients):
+                draft.differ(
+                    stated.at, f"no pg_hba rule admits clients from HAProxy's address, {host}", _ADDED
+                )
         if [line for _, line in stated.lines] != [line for _, line in first.lines]:
             is_alike = clients == _client_rules(draft, list(_parsed(draft, first)))
             yours = f"the pg_hba rules differ from those in {first.at.file}"
@@ -153,6 +158,8 @@ def _admits(draft: Draft, rules: Sequence[HbaRule], node: DraftNode, count: int,
                 if rule.address.startswith(".")
                 else node in nodes_on(draft, rule.address)
             )
+        elif node.endpoint and ":" in node.endpoint[0]:
+            matches = _contains(rule, node.endpoint[0])
         elif node.address is not None:
             matches = ip_address(node.address) in rule.address
         elif node in nodes_on(draft, "localhost") and _has_loopback(rule):
@@ -165,6 +172,13 @@ def _admits(draft: Draft, rules: Sequence[HbaRule], node: DraftNode, count: int,
         if matches:
             return rule.method in PASSWORD_METHODS
     return False
+
+
+def _contains(rule: HbaRule, address: str) -> bool:
+    try:
+        return not isinstance(rule.address, str) and ip_address(address) in rule.address
+    except ValueError:
+        return False
 
 
 def _has_loopback(rule: HbaRule) -> bool:

@@ -94,9 +94,9 @@ def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
                 f"the link was not followed; {_NAME_IT}" if path.is_symlink() else "it cannot be listed"
             )
             continue
-        if path.suffix in _READABLE and _is_outlasts(file):
+        if path.suffix.lower() in _READABLE and _is_outlasts(file):
             continue
-        kind = format_of(file) if path.suffix in _READABLE else None
+        kind = format_of(file) if path.suffix.lower() in _READABLE else None
         if any(map(path.is_relative_to, projects)):  # a Compose project names the files that it uses
             if kind not in (None, "compose") or "keepalived" in path.name:
                 unread[file] = f"the Compose project does not appear to use it; {_NAME_IT}"

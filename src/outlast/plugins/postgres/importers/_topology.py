@@ -11,6 +11,7 @@ from outlast.history.wording import joined, plural
 from outlast.plugins.postgres.importers._harmless import is_harmless_key
 from outlast.plugins.postgres.importers._records import FileCopy
 from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.evidence import location
 from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.section import POSTGRESQL
 
@@ -21,7 +22,13 @@ def machine_of(host: str) -> str:
     """Return one spelling for the names of a machine: its address, its name without the domain, or ``localhost``."""
     if host in LOOPBACK or host.startswith("127."):
         return "localhost"
-    return host if is_address(host) else host.partition(".")[0].lower()
+    return host if is_address(host) or ":" in host else host.partition(".")[0].lower()
+
+
+def in_other_domains(one: str, other: str) -> bool:
+    """Return whether two host names both have a domain, and not the same one."""
+    short, long = sorted((f"{host.lower().rstrip('.')}." for host in (one, other)), key=len)
+    return machine_of(one) != "localhost" and not long.startswith(short)
 
 
 def nodes_on(draft: Draft, host: str) -> list[DraftNode]:
@@ -37,7 +44,7 @@ def may_reach(host: str, listening: Sequence[str]) -> bool:
     wanted = machine_of(host)
     return any(
         own in WILDCARDS
-        or machine_of(own) == wanted
+        or (machine_of(own) == wanted and not in_other_domains(own, host))
         or ("localhost" not in (wanted, machine_of(own)) and is_address(own) != is_address(host))
         for own in listening
     )
@@ -56,7 +63,7 @@ def compare_topology(draft: Draft, spec: ClusterSpec, at: At) -> None:
     _compare_rewind(draft, spec, at)
     for name in ("shared_buffers", "max_wal_senders", "max_replication_slots"):
         if ("postgresql", "parameters", name) not in draft.settings:
-            draft.differ(at, f"{name} is not set", "the lab uses Outlast's default", harmless=True)
+            draft.differ(at, name, "the lab uses Outlast's default", harmless=True)
 
 
 def _compare_rewind(draft: Draft, spec: ClusterSpec, at: At) -> None:
@@ -104,7 +111,7 @@ def _compare_copies(draft: Draft, copies: Sequence[FileCopy]) -> None:
         value, first = next(copy.values[key] for copy in copies if key in copy.values)
         for copy in copies:
             if key not in copy.values:
-                at, yours = copy.at, f"{first.key} is set in {first.file}, but not here"
+                at, yours = copy.at, f"this node lacks what {first.key} sets at {location(first)}"
             elif str(switch(copy.values[key][0])) != str(switch(value)):
                 at = copy.values[key][1]
                 yours = f"{at.key} differs from that in {first.file}"

@@ -11,6 +11,7 @@ from outlast.config.importers.base import Action, At, shown
 from outlast.plugins.postgres.importers._harmless import is_harmless_key
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, location
+from outlast.plugins.postgres.importers.walk import switch
 
 _DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",), ("version",))
 
@@ -79,7 +80,7 @@ def check_cluster(draft: Draft) -> None:
 def check_settings(draft: Draft, timing: Collection[Path]) -> None:
     """Raise ConfigError if equal sources disagree on one of the six facts. Warn if they disagree on another key."""
     for path, (other, at) in draft.disputed.items():
-        if path not in draft.settings:
+        if path not in draft.settings or str(switch(other)) == str(switch(draft.settings[path][0])):
             continue
         value, first = draft.settings[path]
         key = dotted(path)

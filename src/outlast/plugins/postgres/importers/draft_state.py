@@ -84,6 +84,8 @@ class DraftState:
         hba: Each complete set of pg_hba rules.
         logins: The connections that the cluster's own programs make.
         included: The real paths of the files that were read because another file names them.
+        proxy_hosts: The addresses on which HAProxy accepts writes.
+        claimed: See ``expect_unique``.
     """
 
     machine: Machine
@@ -111,6 +113,8 @@ class DraftState:
     hba: list[HbaRules] = field(default_factory=list)
     logins: list[NeededLogin] = field(default_factory=list)
     included: set[str] = field(default_factory=set)
+    proxy_hosts: list[str] = field(default_factory=list)
+    claimed: dict[str, At] = field(default_factory=dict)
     _copy: FileCopy | None = None
 
     def read(self, fact: Fact, at: At) -> None:
@@ -152,6 +156,11 @@ class DraftState:
             yield
         finally:
             self._copy = outer
+
+    def expect_unique(self, at: At, what: str) -> None:
+        """Record something that no two members can share, such as "the node_id 1"."""
+        if self.claimed.setdefault(what, at) != at:
+            self.differ(at, f"{what} is used twice", "nothing is shared in the lab")
 
     def expect_same(self, at: At, key: Path, value: JsonValue) -> None:
         """Record a value that must be equal in all copies of the current file. It is never printed."""

@@ -15,10 +15,11 @@ from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import UnavailableError
 from outlast.plugins.postgres.builds.chosen import PRELOADS
 from outlast.plugins.postgres.builds.install import CONTRIB
-from outlast.plugins.postgres.importers._harmless import LIBRARIES, is_harmless_key
+from outlast.plugins.postgres.importers._harmless import LIBRARIES, OF_THE_MACHINE
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.servers.hba import rule_error
+from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system
 
@@ -64,6 +65,11 @@ def _fit_postgresql(draft: Draft) -> None:
         for name, value in own.items()
     }
     _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, preloads))
+    # The lab does not use these values, but one that is invalid keeps its own node from starting.
+    for path, (value, at) in draft.disputed.items():
+        if path[:2] == ("postgresql", "parameters") and not OF_THE_MACHINE.fullmatch(name := str(path[2])):
+            for reason in draft.machine.refused(major, {name: text(value)}).values():
+                draft.leave_out(at, reason)
 
 
 def managers_major(draft: Draft) -> int | None:
@@ -149,5 +155,6 @@ def _drop_refused(draft: Draft, section: tuple[str, ...], reasons: Mapping[str, 
         )
     for name, reason in reasons.items():
         _, at = draft.settings[*section, name]
-        draft.leave_out(at, reason, harmless=is_harmless_key((*section, name)))
-        draft.retract((*section, name), reason, harmless=is_harmless_key((*section, name)))
+        harmless = OF_THE_MACHINE.fullmatch(name) is not None
+        draft.leave_out(at, reason, harmless=harmless)
+        draft.retract((*section, name), reason, harmless=harmless)

@@ -14,6 +14,7 @@ from pydantic import JsonValue
 from outlast.config.importers.base import At, Source, shown
 from outlast.plugins.postgres.importers._haproxy_routing import (
     compare_entry,
+    compare_ports,
     compare_servers,
     is_harmless_line,
     is_harmless_option,
@@ -123,6 +124,7 @@ class HaproxyImporter:
         _claim(draft, backends)
         if backends[0].role == WRITE:
             compare_entry(draft, backends[0], _frontends(backends[0], sections))
+            compare_ports(draft, _frontends(backends[0], sections), sections)
         else:
             draft.differ(
                 backends[0].at, "no backend of HAProxy leads to the primary", "the lab's HAProxy has one"
@@ -348,6 +350,10 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
                 at,
                 f"{backend.path or kind} may not distinguish a primary from a standby, but the lab's HAProxy sends "
                 "writes only to the primary",
+            )
+        elif not any(map(backend.check_port, backend.servers)):
+            draft.warn(
+                at, "this HTTP check goes to the database's own port, but the lab's asks for the node's role"
             )
         else:
             draft.warn(at, "the lab replaces this health check service with its own role check")

@@ -10,7 +10,7 @@ from typing import Final
 
 from outlast.config.importers.assignments import Assignment, assignments
 from outlast.config.importers.base import At, Source, is_secret, shown
-from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, nodes_on
+from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
 from outlast.plugins.postgres.importers.conf_file import connection_options, included, last_lines
 from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Precedence
@@ -103,6 +103,7 @@ def _compare_target(draft: Draft, database: Assignment | None, at: At) -> None:
     options = connection_options(database.value)
     host, port = _server(database)
     is_write_port = port in (str(number) for number, purpose in draft.binds.items() if not purpose)
+    is_write_port &= all(may_reach(one, draft.proxy_hosts) for one in words_of(host))
     is_local = host.startswith("/") or machine_of(host) == "localhost"
     if not is_write_port or (
         port == "5432" if is_local else any(nodes_on(draft, one) for one in words_of(host))

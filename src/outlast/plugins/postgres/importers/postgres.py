@@ -11,7 +11,7 @@ from pydantic import JsonValue
 from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, is_secret, shown
 from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
-from outlast.plugins.postgres.importers._harmless import PARAMETERS
+from outlast.plugins.postgres.importers._harmless import PARAMETERS, is_volatile
 from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.walk import switch
@@ -30,7 +30,7 @@ _LEFT: Final[Mapping[str, str]] = {
     **dict.fromkeys(("include", "include_dir", "include_if_exists"), "the included settings were not read"),
     **dict.fromkeys(
         (
-            *("listen_addresses", "port", "data_directory", "hba_file", "ident_file", "config_file"),
+            *("data_directory", "hba_file", "ident_file", "config_file"),
             *(
                 "unix_socket_directories",
                 "unix_socket_directory",
@@ -49,6 +49,8 @@ _LEFT: Final[Mapping[str, str]] = {
         ),
         _MANAGED,
     ),
+    "listen_addresses": "the lab's servers accept connections from all nodes and clients, whatever this says",
+    "port": "the lab uses port 5432 everywhere, even if the files disagree",
     **dict.fromkeys(
         ("restore_command", "archive_cleanup_command", "recovery_end_command"),
         "this command is not available in the lab; set backup=on to add a WAL archive",
@@ -111,6 +113,8 @@ def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
         return draft.system == "patroni" or all(
             str(port) == str(value) for node in draft.nodes for port in node.ports
         )
+    if name == "data_directory":
+        return not is_volatile(value)
     if name == "hba_file":  # Patroni ignores its own pg_hba setting if this is set
         return draft.system != "patroni"
     if name.startswith("ssl_"):
@@ -227,7 +231,9 @@ def _why_no_hba(fields: list[str]) -> str:
         place = 5  # an address and its mask
     method = "".join(fields[place : place + 1])
     if method not in _METHODS:
-        return f"the rule's method ({method or 'none'}) would lock out the lab's roles, which use passwords"
+        return (
+            f"the lab omits rules with the method {shown(method) or 'none'}, because its roles use passwords"
+        )
     return ""
 
 

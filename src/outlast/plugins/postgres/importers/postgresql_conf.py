@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import Action, At, Source, shown
+from outlast.plugins.postgres.importers._topology import nodes_on
 from outlast.plugins.postgres.importers.conf_file import connection_options, last_lines, read_conf, version_in
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
 from outlast.plugins.postgres.importers.evidence import Fact
@@ -76,6 +77,13 @@ def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None
             "port is not set, but other files expect a port other than 5432",
             "the lab uses 5432 everywhere",
         )
+    if line := lines.get("primary_conninfo"):
+        options = connection_options(line.value)
+        for name in ("host", "application_name"):
+            if name in options and not nodes_on(draft, options[name]):
+                draft.differ(
+                    line.at, f"the {name} in primary_conninfo is not a node's", "the lab sets its own"
+                )
     preload = lines.get("shared_preload_libraries")
     if draft.system == "repmgr" and not (preload and re.search(r"\brepmgr\b", preload.value)):
         draft.differ(
