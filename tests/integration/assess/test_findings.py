@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
-from scripted_labs import Happening, ScriptedLabs
+from scripted_labs import Happening, ScriptedLabs, report_of
 
 from outlast.config import ClusterSpec, DrillSpec, load_cluster
 from outlast.errors import ConfigError
@@ -15,6 +15,7 @@ from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import Assessment, RecoveryObjectives
 from outlast.history.assessment_store import load_assessment
 from outlast.report.assessment import json_document, junit_cases, page
+from outlast.report.run_report import FaultReport
 
 Assess = Callable[..., Awaitable[Assessment]]
 
@@ -224,3 +225,18 @@ async def test_a_decisive_difference_rules_out_a_pass_unless_it_is_accepted(
     assert load_assessment(Path(result.store)).differences == spec.differences
     for text in (junit_cases.junit(result), page.html(result)):
         assert "db1.yml:7: a callback: it is not run" in text
+
+
+@pytest.mark.parametrize(("healed_s", "meets_rto"), [(32.0, True), (21.0, None)])
+async def test_an_outage_beside_split_brain_is_a_recovery_time_if_it_ended_before_the_heal(
+    assess, healed_s, meets_rto
+):
+    fault = FaultReport("process_kill", ("a",), {}, 2.0, 2.0, healed_s, True, "", ()).to_document()
+
+    def script(drill, _spec):
+        end = report_of(drill, Happening(two_writers_s=5, outage_s=20))
+        return RunEnd(end.code, {**end.document, "faults": [fault]})
+
+    result = await assess(ScriptedLabs(script), rto_s=30)
+    row = next(row for row in result.tested if row.name == "manager")
+    assert (row.meets_rto, "healed" in row.note) == (meets_rto, not meets_rto)

@@ -55,6 +55,7 @@ class RunOutcome:
         is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
         by_design: Whether the configuration allows that loss.
         failed_over: Whether another node became the primary.
+        recovered_unaided: Whether the longest outage ended before any fault was healed.
     """
 
     seed: int
@@ -71,6 +72,7 @@ class RunOutcome:
     is_plain_loss: bool = False
     by_design: bool = False
     failed_over: bool = False
+    recovered_unaided: bool = False
     store: str = ""
 
     @property
@@ -101,7 +103,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         if kind is not None and (is_valid or kind in DATA_KINDS):
             blamed.setdefault(kind, check)
     unsettled = {_kind(check, report, experiment, suspected) for check in undecided}
-    if FindingKind.NO_FAILOVER in blamed or FindingKind.TWO_WRITERS in blamed:
+    if blamed.keys() & {FindingKind.NO_FAILOVER, FindingKind.TWO_WRITERS} and not _recovered_unaided(report):
         # The outage is then just the time until Outlast healed the fault.
         blamed.pop(FindingKind.SLOW_RECOVERY, None)
         unsettled.add(FindingKind.SLOW_RECOVERY)
@@ -129,6 +131,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         is_plain_loss=is_plain_loss,
         by_design=is_plain_loss and lost is not None and set(_loss_causes(lost)) <= _BY_DESIGN,
         failed_over=_failed_over(report),
+        recovered_unaided=_recovered_unaided(report),
         store=report["store"] or "",
     )
 
@@ -172,6 +175,19 @@ def _failed_over(report: Document) -> bool:
     return len({node for node, role in _node_roles(report) if role == "primary"}) > 1
 
 
+def _recovered_unaided(report: Document) -> bool:
+    """A proxy can move the clients to the new primary while the old one still accepts writes."""
+    healed_s = min(
+        (fault["healed_s"] for fault in report["faults"] if fault["healed_s"] is not None), default=0
+    )
+    gaps = [
+        check["evidence"][0]["details"]
+        for check in report["checks"]
+        if check["name"] == "outage" and check["evidence"]
+    ]
+    return any(gap.get("ended") and gap["until_s"] < healed_s for gap in gaps)
+
+
 def _lost_window_s(check: Document | None) -> float | None:
     details = check["evidence"][0]["details"] if check and check["evidence"] else {}
     return round(details["lost_until_s"] - details["lost_from_s"], 3) if "lost_from_s" in details else None
@@ -204,9 +220,14 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
     name, value, outage_s = check["name"], check["value"], report["outage_s"]
     stopped = "" if outage_s is None else f", and writes stopped for {outage_s:.1f} s"
     if kind is FindingKind.LOST_WRITES and value:
-        return (
+        lost = (
             f"{value:,} of {report['acked_writes']:,} committed writes {'was' if value == 1 else 'were'} lost"
         )
+        if direct := report.get("acked_lost_direct"):
+            lost += (
+                f": {report['acked_lost_route']:,} through the route, and {direct:,} sent directly to a node"
+            )
+        return lost
     if kind is FindingKind.TWO_WRITERS and value:
         what = split_brain_clause(
             check["anomalies"], check["evidence"][0]["details"] if check["evidence"] else {}

@@ -206,8 +206,11 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     if case.suspicion is not None:
         return replace(row, note="the outage depends on how long the faults lasted")
     is_late = rto_s is not None and outage_s is not None and outage_s > rto_s
-    if FindingKind.NO_FAILOVER in worst.found or FindingKind.TWO_WRITERS in worst.found:
-        note = "the outage ended only because Outlast healed the fault"
+    if (
+        worst.found.keys() & {FindingKind.NO_FAILOVER, FindingKind.TWO_WRITERS}
+        and not worst.recovered_unaided
+    ):
+        note = "the outage lasted at least until Outlast healed the fault"
     else:
         note = experiment.failure.needs_manual_recovery
     meets_rto = False if is_late else None if rto_s is None or outage_s is None or note else True

@@ -152,7 +152,8 @@ def _frontends(backend: Section, sections: Sequence[Section]) -> list[Section]:
     return [
         section
         for section in sections
-        if (section is backend and section.kind == "listen")
+        if section.kind in ("frontend", "listen")
+        if section is backend
         or any(section.all("default_backend", backend.name))
         or any(section.all("use_backend", backend.name))
     ]
