@@ -8,13 +8,14 @@ from pathlib import Path
 import pytest
 from program import outlast
 from skips import needs
-from sound_files import PATRONI, edited, write
+from sound_files import PATRONI, REPMGR, edited, imported, write
 
 from outlast.config import load_cluster
 from outlast.experiments.assess.experiment import experiment_of
 from outlast.experiments.assess.outcome import outcome_of
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.store import load_run
+from outlast.plugins.repmgr.settings import find
 from outlast.systems.registry import system
 
 pytestmark = [pytest.mark.lab, needs("haproxy")]
@@ -64,3 +65,8 @@ def test_a_campaign_in_which_no_run_could_pass_is_refused(cluster):
     assert refused.code == 64
     assert SHARED_HOST in refused.err
     assert "--accept-differences" in refused.err
+
+
+@needs("repmgr")
+def test_an_import_names_the_version_that_has_repmgr(tmp_path):
+    assert imported(tmp_path, REPMGR).fact("version").value.endswith(f"({find(None).major})")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 import pytest
-from skips import needs
 from sound_files import PATRONI, PGPOOL, POOLED, REPMGR, edited, imported, write
 
 from outlast.config import load_cluster, load_drill
@@ -157,11 +156,9 @@ def test_a_time_zone_that_this_machine_lacks_is_skipped(tmp_path):
     assert "timezone" not in checked(imported(tmp_path, files), ["pg1.yml"]).spec.postgresql.parameters
 
 
-@needs("repmgr")
-def test_repmgr_gets_no_connect_timeout_and_names_the_version_that_runs(tmp_path):
+def test_repmgr_gets_no_connect_timeout(tmp_path):
     spec = load_cluster(saved(tmp_path, edited(REPMGR, " connect_timeout=3", "")))
     assert repmgr.connection_options(spec) == {"keepalives": "1"}
-    assert imported(tmp_path, {}).fact("version").value.endswith(f"({repmgr.find(None).major})")
 
 
 def test_compose_reads_etcd_and_a_proxy_that_starts_beside_keepalived(tmp_path):
