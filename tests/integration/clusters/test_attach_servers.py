@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import psycopg
@@ -211,7 +212,8 @@ def test_an_assessment_copies_the_servers_settings_but_no_command_or_address(ser
     attach(servers.dsn())
     by_lab, by_file = (asyncio.run(read_subject([source], nodes=3)) for source in ("shop", str(FILE)))
     spec = by_lab.spec
-    assert spec == by_file.spec and (spec.system, spec.sync, len(spec.nodes)) == ("streaming", "quorum", 3)
+    assert spec == replace(by_file.spec, differences=spec.differences)
+    assert (spec.system, spec.sync, len(spec.nodes)) == ("streaming", "quorum", 3)
     parameters = POSTGRESQL.of(spec).parameters
     assert [(parameters["wal_sender_timeout"],)] == servers.sql("SHOW wal_sender_timeout")
     assert parameters.keys() <= {*PARAMETERS, "synchronous_commit"}

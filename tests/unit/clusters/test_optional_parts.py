@@ -23,7 +23,7 @@ from outlast.former_name import own_versions
 from outlast.plugins.compose.export.project import compose_project
 from outlast.plugins.monitoring.exporter.probes import SystemProbes, probes_of
 from outlast.plugins.monitoring.jobs import jobs
-from outlast.run.cause_rules import rules_of
+from outlast.run.cause_rules import _files_of, rules_of
 from outlast.run.differences import rendered_cluster
 from outlast.systems.registry import SYSTEMS
 
@@ -53,6 +53,7 @@ def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     yield SYSTEMS["store"]
     del SYSTEMS["store"], sys.modules["outside_store"]
     rules_of.cache_clear()
+    _files_of.cache_clear()
 
 
 @pytest.fixture
