@@ -68,6 +68,13 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
             )
         WORKLOADS[name].resolve(workload.params)
         WORKLOADS[name].check_settings(workload)
+    if drill.level != "read-committed" and all(WORKLOADS[name]._ignores_level() for name in drill.workload):
+        raise ConfigError(
+            f"no workload of this drill can run at the isolation level {drill.level}",
+            file=f"drill {drill.name}",
+            key="level",
+            hint="remove the key, or set postgresql.parameters.default_transaction_isolation for the cluster",
+        )
     for need in drill.needs:
         if need not in CAPABILITIES:
             raise ConfigError(

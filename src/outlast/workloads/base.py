@@ -211,6 +211,10 @@ class Workload:
         """Return the values of its parameters, with defaults filled in. Raises ConfigError."""
         return {**self.params, **parse_all(self.name, self.parameters, given)}
 
+    def _ignores_level(self) -> bool:
+        """Return whether its clients are known not to use the drill's isolation level."""
+        return self.is_kit
+
     def check_settings(self, spec: WorkloadSpec) -> None:
         """Raise ConfigError for a common setting that its clients would not honour. By default, any timeout."""
         for name in spec.timeouts:

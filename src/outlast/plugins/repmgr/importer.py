@@ -150,6 +150,8 @@ def _check_identity(
         draft.expect_unique(line.at, f"the node_id {shown(line.value)}")
     if (line := lines.get("data_directory")) and is_volatile(line.value):
         draft.differ(line.at, "a reboot may empty this data directory", "the lab keeps its data")
+    if line:
+        draft.data_directories.setdefault("manager", {})[line.value.rstrip("/")] = line.at
     replicator = lines["replication_user"].value if "replication_user" in lines else user
     database = options.get("dbname") or user or "postgres"
     draft.logins += [

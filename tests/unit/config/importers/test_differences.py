@@ -86,6 +86,7 @@ MISTAKES = {
     "haproxy.cfg:6: .if": edited(PATRONI, "  retries 2\n", ".if defined(X)\n  retries 2\n.endif\n"),
     "pgbouncer.ini:2: PgBouncer connects to 127.0.0.1, port 5432": edited(POOLED, "port=5000", "port=5432"),
     "lb/keepalived.conf:2: keepalived moves a virtual IP": {**PATRONI, "lb/keepalived.conf": KEEPALIVED},
+    "data_directory differs from that in": edited(REPMGR, "port = 5432", "data_directory = '/data/old'"),
     "promote_command": edited(REPMGR, "promote_command='", "promote_command='/bin/fence && "),
     "pg_hba.conf: no pg_hba rule is known to admit replication": edited(REPMGR, "host replication", "#"),
 }
@@ -96,6 +97,12 @@ def test_a_repair_is_one_decisive_difference_with_its_place(tmp_path, expected):
     (found,) = decisive(tmp_path, MISTAKES[expected])
     assert expected in found
     assert "-secret" not in written(imported(tmp_path, {}).spec)
+
+
+def test_a_role_without_a_password_needs_a_rule_that_trusts_it(tmp_path):
+    files = edited(PATRONI, "password: second-secret", "")
+    assert "admit replication as copier without a password" in decisive(tmp_path, files)[0]
+    assert decisive(tmp_path, edited(files, "/32 scram-sha-256", "/32 trust")) == []
 
 
 def test_containers_on_separate_networks_are_decisive(tmp_path):

@@ -5,6 +5,7 @@ Source: Patroni documentation, "YAML Configuration Settings"; its postgresql/con
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from patroni.utils import parse_bool
@@ -57,7 +58,7 @@ def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
             )
             walk.draft.expect_same(walk.at(*path), path, text)
     if _record_rules(walk, node) or is_complete:
-        _record_logins(walk, node.name)
+        _record_logins(walk, node.name, is_complete=is_complete)
 
 
 def _advertised(walk: Walk, section: str) -> tuple[str, int | None]:
@@ -101,7 +102,7 @@ def record_rules(walk: Walk, path: tuple[str, ...], node: str | None) -> None:
     walk.draft.hba.append(HbaRules(at, lines, node))
 
 
-def _record_logins(walk: Walk, node: str) -> None:
+def _record_logins(walk: Walk, node: str, *, is_complete: bool) -> None:
     def user(role: str) -> str | None:
         name = walk.get_unseen("postgresql", "authentication", role, "username")
         return str(name) if name and not is_template(name) else None
@@ -112,13 +113,20 @@ def _record_logins(walk: Walk, node: str) -> None:
         hosts = words_of(host_and_port(str(walk.get_unseen("postgresql", "listen") or "*"))[0])
         return "loopback" if {"*", "localhost", "0.0.0.0", "127.0.0.1", "::"} & set(hosts) else "own address"
 
-    draft, database = walk.draft, str(walk.get_unseen("postgresql", "database") or "postgres")
-    draft.logins += [
-        NeededLogin("replication", REPLICATION, user("replication")),
-        NeededLogin("Patroni's own connection", database, user("superuser"), origin("use_unix_socket"), node),
-        NeededLogin(
-            "Patroni's timeline check", REPLICATION, user("replication"), origin("use_unix_socket_repl"), node
-        ),
-    ]
-    if draft.settings.get(("patroni", "postgresql", "use_pg_rewind"), [False])[0]:
-        draft.logins.append(NeededLogin("pg_rewind", database, user("rewind") or user("superuser")))
+    def need(purpose: str, database: str, role: str, local_switch: str = "") -> None:
+        lacks_password = (
+            is_complete
+            and user(role)
+            and not walk.get_unseen("postgresql", "authentication", role, "password")
+        )
+        login = NeededLogin(purpose, database, user(role), has_password=not lacks_password)
+        walk.draft.logins.append(
+            replace(login, origin=origin(local_switch), node=node) if local_switch else login
+        )
+
+    database = str(walk.get_unseen("postgresql", "database") or "postgres")
+    need("replication", REPLICATION, "replication")
+    need("Patroni's own connection", database, "superuser", "use_unix_socket")
+    need("Patroni's timeline check", REPLICATION, "replication", "use_unix_socket_repl")
+    if walk.draft.settings.get(("patroni", "postgresql", "use_pg_rewind"), [False])[0]:
+        need("pg_rewind", database, "rewind" if user("rewind") else "superuser")

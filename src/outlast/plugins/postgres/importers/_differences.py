@@ -25,9 +25,22 @@ _DECISIVE_FACTS: Final = {
 def differences_of(draft: Draft, facts: Sequence[ImportedFact], anywhere: At) -> tuple[LabDifference, ...]:
     """Return the differences, the decisive ones first. A harmless one that several files repeat comes once."""
     unique: dict[object, LabDifference] = {}
-    for one in (*draft.differences, *_unknown(facts, anywhere), *_noted(draft, anywhere)):
+    for one in (
+        *draft.differences,
+        *_unmanaged_directories(draft),
+        *_unknown(facts, anywhere),
+        *_noted(draft, anywhere),
+    ):
         unique.setdefault(one if one.decisive else (one.yours, one.lab), one)
     return tuple(sorted(_folded(list(unique.values())), key=lambda one: not one.decisive))
+
+
+def _unmanaged_directories(draft: Draft) -> Iterator[LabDifference]:
+    managed = draft.data_directories.get("manager")
+    for directory, at in draft.data_directories.get("server", {}).items():
+        if managed and directory not in managed:
+            yours = f"data_directory differs from that in {next(iter(managed.values())).file}"
+            yield LabDifference(file=at.file, line=at.line, yours=yours, lab="in the lab, they are the same")
 
 
 def _unknown(facts: Sequence[ImportedFact], anywhere: At) -> Iterator[LabDifference]:

@@ -115,6 +115,9 @@ def _parsed(draft: Draft, stated: HbaRules) -> Iterator[tuple[At, HbaRule]]:
 
 def _check_login(draft: Draft, at: At, rules: _Rules, login: NeededLogin, server: str | None) -> None:
     fitting = [rule for _, rule in rules if _applies(rule, login)]
+    if not login.has_password:
+        asking = set(PASSWORD_METHODS) - {"trust"}
+        fitting = [replace(rule, method="reject") if rule.method in asking else rule for rule in fitting]
     if login.origin == "socket":
         is_admitted = bool(fitting) and fitting[0].method in (*PASSWORD_METHODS, "peer", "ident")
         refused = [] if is_admitted else ["the Unix socket"]
@@ -129,6 +132,7 @@ def _check_login(draft: Draft, at: At, rules: _Rules, login: NeededLogin, server
         ]
     if refused:
         role = f" as {shown(login.user)}" if login.user else ""
+        role += "" if login.has_password else " without a password"
         draft.differ(
             at, f"no pg_hba rule is known to admit {login.purpose}{role} from {joined(refused)}", _ADDED
         )

@@ -39,6 +39,7 @@ class NeededLogin:
         purpose: For example "replication".
         user: None if no file names the role.
         node: The only server that must accept it, or None for all.
+        has_password: False if the file that names the role gives it no password.
     """
 
     purpose: str
@@ -46,3 +47,4 @@ class NeededLogin:
     user: str | None
     origin: LoginOrigin = "peer"
     node: str | None = None
+    has_password: bool = True

@@ -86,6 +86,7 @@ class DraftState:
         included: The real paths of the files that were read because another file names them.
         proxy_hosts: The addresses on which HAProxy accepts writes.
         claimed: See ``expect_unique``.
+        data_directories: The data directories that each program's files name.
     """
 
     machine: Machine
@@ -115,6 +116,7 @@ class DraftState:
     included: set[str] = field(default_factory=set)
     proxy_hosts: list[str] = field(default_factory=list)
     claimed: dict[str, At] = field(default_factory=dict)
+    data_directories: dict[str, dict[str, At]] = field(default_factory=dict)
     _copy: FileCopy | None = None
 
     def read(self, fact: Fact, at: At) -> None:

@@ -210,6 +210,8 @@ def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete
             del values["shared_preload_libraries"]
             draft.accept(lines["shared_preload_libraries"].at, "a repmgr lab preloads repmgr")
     take_parameters(draft, values, lambda name: lines[name].at)
+    if directory := values.get("data_directory"):
+        draft.data_directories.setdefault("server", {})[directory.rstrip("/")] = lines["data_directory"].at
     for name in ("data_directory", "hba_file", "cluster_name"):
         if ("production_version",) not in draft.settings and (version := version_in(values.get(name, ""))):
             take_version(draft, version, lines[name].at)

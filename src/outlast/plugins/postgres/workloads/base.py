@@ -54,6 +54,9 @@ class SqlWorkload(Workload):
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
         """Raise UnavailableError if it cannot run on PostgreSQL servers that are configured like this."""
 
+    def _ignores_level(self) -> bool:
+        return bool(self.statement) or self.is_kit
+
     def check_settings(self, spec: WorkloadSpec) -> None:
         """Raise ConfigError for a stated timeout that its clients would not honour."""
         for name, seconds in spec.timeouts.items():

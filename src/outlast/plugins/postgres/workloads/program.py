@@ -89,6 +89,9 @@ class ProgramWorkload(SqlWorkload):
         argv, folder = stage_program(written, Path.cwd(), context.host.folder / f"{spec.name}-files")
         return [replace(connected(context, spec, base), clients=CLIENTS, argv=argv, folder=str(folder))]
 
+    def _ignores_level(self) -> bool:
+        return True
+
     def worker(self, config: WorkerConfig) -> Worker:
         """Return the worker that runs the program."""
         from outlast.plugins.postgres.clients.own_program import ProgramWorker
