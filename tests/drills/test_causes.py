@@ -27,6 +27,6 @@ def test_commits_that_wait_for_a_standby_are_named_as_the_cause_of_the_outage(tm
         next(check["cause"] for check in document["checks"] if check["name"] == "outage")
         for document in (run, again)
     )
-    assert cause["rule"] == "synchronous-standby-wait"
+    assert cause["rule"] == "synchronous-standby-wait-none-left"
     assert any(line["log"] == "processes" and "INSERT waiting for" in line["text"] for line in cause["lines"])
     assert offline == cause

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import PurePath
 from typing import Final
 
@@ -194,7 +195,10 @@ def _failure(check: CheckResult) -> str:
             lasted = ("" if _details(check)["ended"] else "at least ") + seconds_beside(value, limit)
             return f"New connections could not commit for {lasted}, over the downtime limit of {_limit_seconds(limit)}."
         if _details(check).get("ended") is False:
-            return f"The cluster did not recover: it was still unavailable after {rounded_seconds(value)}."
+            lasted = seconds_beside(value, limit)
+            return (
+                f"Downtime was at least {lasted}: the cluster was still unavailable when the workload ended."
+            )
         return f"Downtime was {seconds_beside(value, limit)}, over the limit of {_limit_seconds(limit)}."
     return _sentence(f"The {check.name} check failed: {check.summary}")
 
@@ -327,7 +331,28 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
         # A check that is unknown or invalid gives the reason in its own summary.
         if (check.cause and check.cause.rule) or check.verdict is Verdict.FAIL:
             groups.setdefault(check.cause.rule if check.cause else None, []).append(check)
-    return tuple(_explanation(run, checks) for checks in groups.values())
+    explanations = []
+    printed: list[str] = []
+    for checks in groups.values():
+        explanation = _explanation(run, checks)
+        suggestions = tuple(
+            replace(
+                one, advice=_once(one.advice, printed, "suggestion"), cost=_once(one.cost, printed, "cost")
+            )
+            for one in explanation.suggestions
+        )
+        explanations.append(replace(explanation, suggestions=suggestions))
+    return tuple(explanations)
+
+
+def _once(text: str, printed: list[str], label: str) -> str:
+    """Return a text that refers to the sentences in ``printed`` instead of repeating them, and add its own to them."""
+    sentences = dict.fromkeys(re.split(r"(?<=\.) ", text) if text else ())
+    new = [sentence for sentence in sentences if sentence.lower() not in printed]
+    printed.extend(part.lower() for sentence in new for part in (sentence, sentence.rpartition(": ")[2]))
+    if len(new) < len(sentences):
+        new.append(f"See {'also ' if new else ''}the {label} above.")
+    return " ".join(new)
 
 
 def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
@@ -345,10 +370,17 @@ def _suggestions(run: RunReport, cause: Cause) -> tuple[Suggestion, ...]:
     settings = [_assignment(key, value) for key, value in cause.change.settings.items()]
     advice = f"Set {joined(settings)}."
     if cause.remedy:
-        unstated = [setting for setting in settings if setting not in cause.remedy]
+        unstated = [setting for setting in settings if not _states(cause.remedy, setting)]
         also = "" if unstated == settings else "also "
         advice = cause.remedy + (f" For this cluster, {also}set {joined(unstated)}." if unstated else "")
     return (Suggestion(advice, cause.change.cost, _rerun(run.replay, settings)),)
+
+
+def _states(advice: str, setting: str) -> bool:
+    """Return whether advice gives a setting with its value, as ``a.b=1`` or as ``b to 1``."""
+    key, _, value = setting.partition("=")
+    values = "on|true" if value in ("on", "true") else re.escape(value)
+    return bool(re.search(rf"\b{re.escape(key.rpartition('.')[2])}(=| to )({values})(?!\.?\w)", advice))
 
 
 def _assignment(key: str, value: object) -> str:

@@ -178,7 +178,8 @@ def _explanations(out: Lines, summary: RunSummary) -> None:
     for explanation in summary.explanations:
         out.field("Cause", explanation.cause)
         for suggestion in explanation.suggestions[:1]:
-            out.field("Suggestion", f"{suggestion.advice} {suggestion.cost}")
+            out.field("Suggestion", suggestion.advice)
+            out.field("Cost", suggestion.cost)
             out.command("Try it", suggestion.command)
 
 

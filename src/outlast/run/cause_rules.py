@@ -61,7 +61,7 @@ def diagnostician_for(document: RunDocument) -> Diagnostician:
         settings
         | dict(_flattened({"route": document.notes.get("route") or "", "version": dict(document.versions)})),
         dict(_kinds(document.cluster)),
-        lambda finding, rule: with_setting_change(finding, rule, document),
+        lambda finding, rule: with_setting_change(finding, rule, document, settings),
         _steps_of(system),
         is_complete,
     )

@@ -16,6 +16,7 @@ from outlast.config.stored import stored_cluster
 from outlast.history.assessment import FindingKind
 from outlast.history.store import RunDocument
 from outlast.systems.assessment import ObservedSymptom
+from outlast.systems.defaults import _meaning
 from outlast.systems.registry import SYSTEMS
 
 _NO_PRIMARY: Final = (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
@@ -28,7 +29,9 @@ _KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
 }
 
 
-def with_setting_change(finding: Finding, rule: CauseRule, document: RunDocument) -> Finding:
+def with_setting_change(
+    finding: Finding, rule: CauseRule, document: RunDocument, settings: Mapping[str, str] | None = None
+) -> Finding:
     """Return a failed finding whose cause has the values and the cost of its remedy, if the system knows them.
 
     Args:
@@ -36,29 +39,39 @@ def with_setting_change(finding: Finding, rule: CauseRule, document: RunDocument
         rule: The rule that identified the cause. It names the settings that are relevant; the catalogue offers others
             too, which only a rerun could tell apart.
         document: The run, for its cluster and its drill.
+        settings: The values that the run had, by dotted name. The change does not repeat them.
     """
     if finding.verdict is not Verdict.FAIL or finding.cause is None or document.system not in SYSTEMS:
         return finding
     try:
-        return replace(finding, cause=_advised(finding, finding.cause, rule, document))
+        return replace(finding, cause=_advised(finding, finding.cause, rule, document, settings or {}))
     except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to a suggestion
         logging.getLogger(__name__).debug("cannot suggest a change for %s: %r", finding.name, error)
         return finding
 
 
-def _advised(finding: Finding, cause: Cause, rule: CauseRule, document: RunDocument) -> Cause:
+def _advised(
+    finding: Finding, cause: Cause, rule: CauseRule, document: RunDocument, settings: Mapping[str, str]
+) -> Cause:
     if cause.remedy and not rule.changes:
         return cause
     system, spec = SYSTEMS[document.system], stored_cluster(document.cluster, document.name)
     symptoms = list(_symptoms(finding, rule, document))
     for symptom in symptoms if rule.changes else ():
         for remedy in system.remedies(spec, symptom):
-            if any(key.rpartition(".")[2] in rule.changes for key in remedy.settings):
-                return replace(cause, change=SettingChange(dict(remedy.settings), remedy.cost))
+            changed = {key: value for key, value in remedy.settings.items() if not _has(settings, key, value)}
+            if any(key.rpartition(".")[2] in rule.changes for key in changed):
+                return replace(cause, change=SettingChange(changed, remedy.cost))
     if rule.remedy:  # if none of it is left, the cluster already follows it
         return cause
     advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)
     return replace(cause, remedy=cause.remedy or advice)
+
+
+def _has(settings: Mapping[str, str], key: str, value: object) -> bool:
+    """Return whether a key of the cluster file already has a value, both there and in the program that it is for."""
+    names = (key, key.replace(".parameters.", "."))
+    return {_meaning(settings[name]) for name in names if name in settings} == {_meaning(str(value))}
 
 
 def _symptoms(finding: Finding, rule: CauseRule, document: RunDocument) -> Iterator[ObservedSymptom]:

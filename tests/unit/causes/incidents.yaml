@@ -694,7 +694,7 @@ standby-cut-off:
   kinds: {"etcd-node-1": "dcs"}
   end_s: 12.0
   finding: ["outage", "out for 6.515 s after net_partition on pg-node-1", {"from_s": 1.06, "until_s": 7.57}]
-  cause: synchronous-standby-wait
+  cause: synchronous-standby-wait-none-left
   faults:
     - [1.02, 7.05, "net_partition", "pg-node-1", {"kind": "replication-only", "clients": "none", "peers": "all"}]
   probes:

@@ -15,8 +15,9 @@ from outlast.checkers.causes.cause import Cause
 from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.config.loader import load_cluster
 from outlast.config.serialise import to_document
+from outlast.history._connections import ConnectionAttempt
 from outlast.history.cluster_logs import LOG_RULES
-from outlast.history.history import NodeObservation, Said
+from outlast.history.history import FaultRecord, NodeObservation, Said
 from outlast.history.store import RunDocument
 from outlast.run.cause_rules import diagnostician_for, rules_of
 from outlast.systems.registry import system_names
@@ -185,3 +186,61 @@ def test_a_restart_after_a_long_power_loss_is_not_blamed_for_the_missing_failove
     probes = [seen(0, "n1", "primary", 0, "dcs"), seen(30, "n1", "", 0, "dcs")]
     cause = cause_of(patroni(), probes, Said(s(39), "n1", "patroni", "INFO: doing crash recovery"))
     assert (cause.rule, cause.step) == (None, "election")
+
+
+def cause_on_a_running_primary(
+    faults: Sequence[tuple[str, str, float, float]], *said: Said, refusal: str = ""
+) -> Cause:
+    """Return the cause of an outage from 20 s to 40 s in strict mode. refusal: the error of new connections."""
+    probes = [seen(at_s, "n1", "primary", 1, source) for at_s in (0, 30) for source in ("node", "dcs")]
+    probes += [seen(0, node, "standby", 1) for node in ("n2", "n3")]
+    records = [
+        FaultRecord(name, (node,), s(start), s(start), s(start), s(end), True, "", {})
+        for name, node, start, end in faults
+    ]
+    history = Story(steady(0, 20), faults=records, observations=probes, end=45).history()
+    attempts = (ConnectionAttempt(s(35), s(35.1), "refused", refusal),)
+    evidence = Evidence("", (), {"from_s": 20.0, "until_s": 40.0, "new_connections": bool(refusal)})
+    finding = Finding("outage", Verdict.FAIL, "", 20.0, 5, evidence=(evidence,))
+    return patroni("sync=strict").cause_of(finding, replace(history, said=said, connections=attempts))
+
+
+@pytest.mark.parametrize(
+    ("faults", "helps"),
+    [
+        ([("host_power_off", "n2", 20, 39)], True),
+        ([("host_power_off", "n2", 20, 29), ("host_power_off", "n3", 30, 39)], True),
+        ([("host_power_off", "n2", 20, 39), ("walreceiver_block", "n3", 5, 39)], False),
+        ([("net_partition kind=replication-only peers=all", "n1", 20, 39)], False),
+    ],
+)
+def test_quorum_commit_is_advised_only_if_a_standby_was_left(
+    faults: list[tuple[str, str, float, float]], helps: bool
+) -> None:
+    waits = Said(s(21), "n1", "processes", "a commit waits for a synchronous standby", 18, s(39))
+    remedy = str(cause_on_a_running_primary(faults, waits).remedy)
+    assert ("quorum" in remedy, "wal_sender_timeout" in remedy, "strict" not in remedy) == (helps,) * 3
+
+
+def test_exhausted_connections_are_named_from_new_connections_or_the_server_log() -> None:
+    error = "FATAL: sorry, too many clients already"
+    logged = Said(s(20), "n1", "postgresql", error, 99, s(39))
+    assert cause_on_a_running_primary([], refusal=error).rule == "connections-exhausted"
+    assert cause_on_a_running_primary([], logged).rule == "connections-exhausted"
+
+
+def test_no_failover_is_said_to_have_stopped_while_the_primary_responds() -> None:
+    assert cause_on_a_running_primary([("cpu_starve", "n1", 20, 40)]).step == "none"
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("this node is not configured for automatic failover", "automatic failover is off (failover=manual)"),
+        ("repmgrd on this node is paused", "repmgrd was paused"),
+        ("unable to reach a qualified majority", "the candidates could not reach a majority of the nodes"),
+    ],
+)
+def test_repmgr_has_one_reason_for_not_promoting(line: str, reason: str) -> None:
+    cause = cause_of(Diagnostician(rules_of("repmgr")), [], Said(s(30), "n2", "repmgrd", line))
+    assert cause.sentence == f"No standby was promoted, because {reason}."

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import pytest
 from reports import run_of
+from rich.console import Console
 
 from outlast.checkers.base import Evidence, Verdict
 from outlast.checkers.causes.cause import Cause, SettingChange
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Expectation, FaultReport, OutagePhases
 from outlast.report.summary import summarize
+from outlast.report.terminal import print_verdict
 
 PASS, FAIL, UNKNOWN, INVALID = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN, Verdict.INVALID
 ASYNC = Cause("async", "Replication was asynchronous.", change=SettingChange({"sync": "on"}, "Commits wait."))
@@ -59,7 +61,10 @@ def test_rounding_never_hides_that_a_limit_was_exceeded() -> None:
 def test_an_outage_that_never_ended_is_a_lower_bound() -> None:
     outage = CheckResult("outage", FAIL, "", 40.0, 26.0, evidence=(Evidence("", (), {"ended": False}),))
     summary = summarize(run_of("x", "fail", outage))
-    assert summary.headline.startswith("The cluster did not recover")
+    assert (
+        summary.headline
+        == "Downtime was at least 40.0 s: the cluster was still unavailable when the workload ended."
+    )
     assert summary.downtime.value == "at least 40.0 s"
 
 
@@ -125,3 +130,34 @@ def test_downtime_has_only_details_that_explain_it(fault_s: float, lost_until_s:
         faults=(FaultReport("process_kill", ("n1",), {}, fault_s, fault_s, None, True, "", ()),),
     )
     assert summarize(run).downtime.detail == detail
+
+
+@pytest.mark.parametrize(
+    ("remedy", "value", "added"),
+    [
+        ("Set a.b to 0.", 0, ""),
+        ("Set b to on.", True, ""),
+        ("Try a.b=10.", 1, " For this cluster, set a.b=1."),
+    ],
+)
+def test_a_value_that_the_advice_states_is_not_repeated(remedy: str, value: object, added: str) -> None:
+    cause = Cause("r", "Why.", remedy=remedy, change=SettingChange({"a.b": value}, ""))
+    (explanation,) = summarize(run_of("x", "fail", loss(3, cause=cause))).explanations
+    assert explanation.suggestions[0].advice == remedy + added
+
+
+def test_a_second_cause_does_not_repeat_the_advice_of_the_first() -> None:
+    first = Cause("a", "Why.", remedy="Wait for a standby: use sync=on.", change=ASYNC.change)
+    second = Cause("b", "Why.", remedy="Use sync=on. Fence it.", change=ASYNC.change)
+    run = run_of("x", "fail", loss(3, cause=first), CheckResult("rejoin", FAIL, "", cause=second))
+    assert [(one.suggestions[0].advice, one.suggestions[0].cost) for one in summarize(run).explanations] == [
+        (first.remedy, "Commits wait."),
+        ("Fence it. See also the suggestion above.", "See the cost above."),
+    ]
+
+
+def test_the_terminal_labels_the_cost() -> None:
+    console = Console(width=80, force_terminal=False)
+    with console.capture() as captured:
+        print_verdict(console, run_of("x", "fail", loss(3, cause=ASYNC)))
+    assert ["Cost", "Commits", "wait."] in [line.split() for line in captured.get().splitlines()]

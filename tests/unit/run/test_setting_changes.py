@@ -9,8 +9,7 @@ from outlast.checkers.causes.cause import Cause
 from outlast.config.loader import load_cluster, load_drill
 from outlast.config.serialise import to_document
 from outlast.history.store import RunDocument
-from outlast.run.cause_rules import rules_of
-from outlast.run.setting_changes import with_setting_change
+from outlast.run.cause_rules import diagnostician_for, rules_of
 
 LOSS = Finding("lost_writes", Verdict.FAIL, "", 3, 0)
 OUTAGE = Finding("outage", Verdict.FAIL, "", 33.0, 28.0)
@@ -21,7 +20,9 @@ def advised(system: str, finding: Finding, rule_id: str, *settings: str) -> Caus
     cluster, drill = to_document(load_cluster(system, settings)), to_document(load_drill("primary-power-off"))
     document = RunDocument("x", system, "default", 7, "", "", cluster=cluster, drill=drill)
     explained = Finding(finding.name, finding.verdict, "", limit=finding.limit, cause=Cause(rule.id, ""))
-    cause = with_setting_change(explained, rule, document).cause
+    advise = diagnostician_for(document).advise
+    assert advise is not None
+    cause = advise(explained, rule).cause
     assert cause is not None
     return cause
 
@@ -46,3 +47,13 @@ def test_a_slow_failover_gets_a_ttl_below_the_limit() -> None:
 @pytest.mark.parametrize(("finding", "rule"), [(OUTAGE, "dcs-down"), (LOSS, "sync-wait-cancelled")])
 def test_no_setting_is_suggested_that_has_nothing_to_do_with_the_cause(finding: Finding, rule: str) -> None:
     assert advised("patroni", finding, rule).change is None
+
+
+@pytest.mark.parametrize(("now", "is_named"), [("3s", False), ("3000ms", False), ("9s", True)])
+def test_a_change_leaves_out_the_values_that_the_cluster_has(now: str, is_named: bool) -> None:
+    timeout = "postgresql.parameters.wal_sender_timeout"
+    split = Finding("split_brain", Verdict.FAIL, "", 8.0, 0)
+    change = advised("repmgr", split, "not-fenced", "profile=fast", f"{timeout}={now}").change
+    assert change is not None
+    assert "repmgr.child_nodes_disconnect_command" in change.settings
+    assert (timeout in change.settings) == is_named

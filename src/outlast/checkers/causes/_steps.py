@@ -43,6 +43,8 @@ def failover_progress(symptom: Symptom, history: History, logged_ns: Mapping[str
     was_hit = any(old in fault.targets and fault.started_ns < symptom.end_ns for fault in history.faults)
     if "primary-stayed" in facts and not was_hit:
         return Cause(sentence=f"No failover began: {outcome}, and no fault targeted it.", step="none")
+    if "primary-stayed" in facts and symptom.kind == "outage":
+        return Cause(sentence=f"There was no failover: {outcome} and kept responding.", step="none")
     if done_ns:
         return _stopped("detection", f"nothing shows that {old} was declared failed; {outcome}")
     return Cause(

@@ -10,6 +10,7 @@ from typing import Final
 
 import numpy as np
 
+from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes._settings import remedy_text, timer_s, value_of
 from outlast.checkers.causes._steps import failover_progress
@@ -91,6 +92,9 @@ class Diagnostician:
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)
         logged = [*history.said, *_fault_lines(history)]
+        standbys = frozenset(
+            seen.node for seen in history.observations if (seen.source, seen.role) == ("node", "standby")
+        )
         searches = []
         for symptom in symptoms:
             summary = Said(symptom.start_ns, "", _FINDING, finding.summary)
@@ -99,7 +103,10 @@ class Diagnostician:
                 symptom.kind in ("outage", "no-failover") and symptom.end_ns >= history.end_ns - _ROUNDING_NS
             )
             lines = [line for line in logged if not is_cut_off or line.at_ns <= symptom.end_ns]
-            searches.append(_Search(symptom, [*lines, *_client_lines(history, symptom), summary], self.kinds))
+            lines += [*_client_lines(history, symptom), summary]
+            if finding.evidence and finding.evidence[0].details.get(NEW_CONNECTIONS):
+                lines += _connection_lines(history, symptom)
+            searches.append(_Search(symptom, lines, self.kinds, standbys - {symptom.node}))
         for rule in self.rules:
             for search in searches:
                 if self._applies(rule, search.symptom) and (
@@ -138,6 +145,7 @@ class _Search:
     symptom: Symptom
     lines: Sequence[Said]
     kinds: Mapping[str, str]
+    standbys: frozenset[str]
 
     def proved(self, rule: CauseRule, remedy: str | None, history: History) -> Cause | None:
         """Return the rule's cause if all its lines are there and none that rules it out."""
@@ -190,15 +198,20 @@ class _Search:
             and (match := pattern.match.search(line.text))
             and match.groupdict().get("node", symptom.node) in names
         ]
-        if not any(_in_time(line, pattern.at, symptom) for line, _ in matching):
+        lines = [line for line, _ in matching]
+        if pattern.node == "all-standbys":
+            lines = list(_simultaneous(lines, self.standbys))
+        if not any(_in_time(line, pattern.at, symptom) for line in lines):
             return None
-        if pattern.lasting and not _is_lasting([line for line, _ in matching], symptom):
+        if pattern.lasting and not _is_lasting(lines, symptom):
             return None
         return min(matching, key=lambda found: found[0].at_ns)
 
     def _is_of(self, node: str, wanted: str) -> bool:
         if wanted in ("subject", "other"):
             return (node == self.symptom.node) == (wanted == "subject")
+        if wanted == "all-standbys":
+            return node in self.standbys
         return wanted in ("any", self.kinds.get(node))
 
 
@@ -224,6 +237,14 @@ def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
         if is_in_time and text not in known and _SEVERE.search(text) and not _ROUTINE.search(text):
             known.add(text)
             yield line
+
+
+def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said]:
+    """Yield a line for each period in which all the nodes have one."""
+    for line in lines:
+        current = [other for other in lines if other.at_ns <= line.at_ns <= other.last_ns]
+        if {other.node for other in current} == nodes:
+            yield replace(line, last_ns=min(other.last_ns for other in current))
 
 
 def _is_lasting(lines: Sequence[Said], symptom: Symptom) -> bool:
@@ -276,3 +297,13 @@ def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
         moments = ops.complete_ns[ended[ops.error[ended] == code]]
         text = " ".join(ops.error_names[code].split())
         yield Said(int(moments.min()), "", "client", text, len(moments), int(moments.max()))
+
+
+def _connection_lines(history: History, symptom: Symptom) -> Iterator[Said]:
+    """Yield a line for each error with which new connections were refused in a symptom's time."""
+    moments_ns: dict[str, list[int]] = {}
+    for attempt in history.connections:
+        if attempt.outcome == "refused" and symptom.start_ns <= attempt.end_ns <= symptom.end_ns:
+            moments_ns.setdefault(attempt.error, []).append(attempt.end_ns)
+    for error, ends_ns in moments_ns.items():
+        yield Said(min(ends_ns), "", "client", error, len(ends_ns), max(ends_ns))

@@ -41,12 +41,13 @@ class LinePattern:
 
     Attributes:
         log: The name of a log. Four are made by Outlast: ``fault`` (a fault's name and parameters, on each target),
-            ``client`` (the errors of operations), ``processes`` (what PostgreSQL's processes wait for) and ``finding``
-            (the summary of the finding).
+            ``client`` (the errors of operations, and of new connections if the finding is about them), ``processes``
+            (what PostgreSQL's processes wait for) and ``finding`` (the summary of the finding).
         match: Searched for in the line. Its named groups can be used in the rule's sentences. A group named
             ``node`` must match the subject, in whose name punctuation may be replaced by underscores.
         node: Whose log it is. The subject is the node that the finding is about, or the primary when it began;
             ``other`` is any other member, and ``monitor``, ``dcs`` and ``proxy`` are the members of that kind.
+            ``all-standbys`` requires the line on every standby at the same time.
         at: When the line must appear: ``during`` the finding's time, at its ``start``, in its ``first-quarter``,
             still in its ``second-half``, at its ``end``, or at any time ``until-end``.
         lasting: Whether it must repeat, or the fault last, for a quarter of that time or more.
@@ -57,7 +58,7 @@ class LinePattern:
 
     log: str
     match: re.Pattern[str]
-    node: Literal["subject", "other", "monitor", "dcs", "proxy", "any"] = "any"
+    node: Literal["subject", "other", "all-standbys", "monitor", "dcs", "proxy", "any"] = "any"
     at: Literal["during", "start", "first-quarter", "second-half", "end", "until-end"] = "during"
     lasting: bool = False
     timer: bool = False

@@ -375,6 +375,14 @@ remedies:
     - text: To never fall back to asynchronous commits, set synchronous_mode_strict (sync_strict=on in Outlast).
       settings: {sync: quorum}
       unless: {patroni.synchronous_mode_strict: 'on'}
+  synchronous-standby-wait-none-left:
+    - text: Make sure that no single failure can stop or cut off all standbys.
+    - text: >-
+        synchronous_mode_strict blocks writes until a standby is back. Without it, they would resume on the primary
+        alone, and a failover could lose them.
+      settings: {patroni.synchronous_mode_strict: 'on'}
+    - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+      unless: {patroni.synchronous_mode_strict: 'on', sync: strict}
   synchronous-standby-wait:
     - text: >-
         Let any standby confirm a commit: set Patroni's synchronous_mode to quorum (sync=quorum in Outlast).

@@ -95,6 +95,10 @@ remedies:
       unless: {pg_auto_failover.replication-quorum: 'on'}
     - text: To never fall back to asynchronous commits, set number-sync-standbys to at least 1 (sync=strict).
       settings: {pg_auto_failover.number-sync-standbys: '0'}
+  synchronous-standby-wait-none-left:
+    - text: Add a second standby with replication-quorum set to true.
+      settings: {count.nodes: '[12]'}
+    - text: Make sure that no single failure can stop or cut off all standbys.
   synchronous-standby-wait:
     - text: Add a second standby with replication-quorum set to true.
       settings: {count.nodes: '[12]'}

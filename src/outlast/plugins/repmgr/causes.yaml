@@ -17,33 +17,52 @@ rules:
   - id: failover-disabled
     explains: [outage, no-failover]
     facts: &nobody [primary-stayed, same-primary, no-primary]
-    cause: No standby was promoted, because automatic failover is off or repmgrd is paused.
+    cause: No standby was promoted, because automatic failover is off (failover=manual).
     when:
-      - {log: repmgrd, node: other, match: 'not configured for automatic failover|automatic failover disabled for this node|repmgrd on this node is paused'}
+      - {log: repmgrd, node: other, match: 'not configured for automatic failover|automatic failover disabled for this node'}
       - &hit {log: fault, node: subject, match: '^(host_|net_|process_|power_loss)'}
     remedy:
       - text: Set repmgr.failover to automatic.
         unless: {repmgr.failover: automatic}
-      - text: Unpause repmgrd with repmgr service unpause.
+      - text: Remove the override of failover from the repmgr.conf of the standbys.
         settings: {repmgr.failover: automatic}
+    permanent: true
+
+  - id: failover-disabled
+    explains: [outage, no-failover]
+    facts: *nobody
+    cause: No standby was promoted, because repmgrd was paused.
+    when:
+      - {log: repmgrd, node: other, match: 'repmgrd on this node is paused'}
+      - *hit
+    remedy: Unpause repmgrd with repmgr service unpause.
     permanent: true
 
   - id: no-majority
     explains: [outage, no-failover]
     facts: *nobody
-    cause: >-
-      No standby was promoted, because the candidates could not reach a majority of the nodes, or could not reach any
-      node in the same location as {node}.
+    cause: No standby was promoted, because the candidates could not reach any node in the same location as {node}.
     when:
       - log: repmgrd
         node: other
-        match: 'unable to reach a qualified majority|no nodes from the primary location|primary and standby locations differ|is not the primary node location'
+        match: 'no nodes from the primary location|primary and standby locations differ|is not the primary node location'
       - *hit
     quote:
       - &gave-up {log: repmgrd, node: other, match: 'unable to reconnect to node'}
-    remedy:
+    remedy: &witness
       - text: Add a witness in the primary's location.
         unless: {count.witness: '.+'}
+    permanent: true
+
+  - id: no-majority
+    explains: [outage, no-failover]
+    facts: *nobody
+    cause: No standby was promoted, because the candidates could not reach a majority of the nodes.
+    when:
+      - {log: repmgrd, node: other, match: 'unable to reach a qualified majority'}
+      - *hit
+    quote: [*gave-up]
+    remedy: *witness
     permanent: true
 
   - id: primary-still-visible

@@ -181,28 +181,66 @@ rules:
     facts: [primary-stayed, same-primary, no-primary]
     cause: '{node} had no free connection slots.'
     when:
-      - {log: client, at: second-half, match: 'too many clients already|remaining connection slots are reserved'}
-    remedy:
+      - {log: client, at: second-half, match: &no-slots 'too many clients already|remaining connection slots are reserved'}
+    remedy: &more-slots
       - text: Raise max_connections.
       - text: Or put a pooler in front of the server.
         unless: {route: 'pgbouncer|pgpool'}
     permanent: true
     permanent_after_s: 10
 
+  # The remedies of an assessment match ids by their prefix.
+  - id: synchronous-standby-wait-none-left
+    explains: [outage]
+    facts: [primary-stayed]
+    cause: Commits on {node} waited for a synchronous standby, and every standby was down or cut off from it.
+    when:
+      - *commit-waits
+      - log: fault
+        node: all-standbys
+        lasting: true
+        match: '^(host_|power_loss|walreceiver_block|process_(kill|pause) .*process=postgres\b|net_(partition kind=(isolate|replication-only)|blackhole) .*peers=(all|nodes))'
+    quote: &standby-lost
+      - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
+      - {log: postgresql, node: subject, match: 'parameter "synchronous_standby_names" changed'}
+      - {log: fault, at: end, timer: true, match: '^(host_|net_(partition|blackhole)|process_|walreceiver_block)'}
+    remedy: &keep-a-standby Make sure that no single failure can stop or cut off all standbys.
+    fallback: true
+
+  - id: synchronous-standby-wait-none-left
+    explains: [outage]
+    facts: [primary-stayed]
+    cause: Commits on {node} waited for a synchronous standby, and it was cut off from every standby.
+    when:
+      - *commit-waits
+      - {log: fault, node: subject, lasting: true, match: '^net_(partition kind=(isolate|replication-only)|blackhole) .*peers=(all|nodes)'}
+    unless:
+      - {log: fault, node: other, match: '^net_(partition|blackhole)'}
+    quote: *standby-lost
+    remedy: *keep-a-standby
+    fallback: true
+
   - id: synchronous-standby-wait
     explains: [outage]
     facts: [primary-stayed]
     cause: Commits on {node} waited for a synchronous standby that did not confirm them.
     when: [*commit-waits]
-    quote:
-      - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
-      - {log: postgresql, node: subject, match: 'parameter "synchronous_standby_names" changed'}
-      - {log: fault, at: end, timer: true, match: '^(host_|net_(partition|blackhole)|process_|walreceiver_block)'}
+    quote: *standby-lost
     remedy:
       - text: >-
           Let any standby confirm a commit: use ANY in synchronous_standby_names (sync=quorum in Outlast).
         unless: {sync: quorum, postgresql.synchronous_standby_names: 'any .*', count.nodes: '[12]'}
       - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+    fallback: true
+
+  # A pooler may hide the server's error from its clients.
+  - id: connections-exhausted
+    explains: [outage]
+    facts: [primary-stayed]
+    cause: '{node} had no free connection slots.'
+    when:
+      - {log: postgresql, node: subject, at: start, lasting: true, match: *no-slots}
+    remedy: *more-slots
     fallback: true
 
   - id: new-primary-waits-for-standby
