@@ -36,6 +36,11 @@ def test_a_gap_before_the_first_fault_is_not_its_outage() -> None:
     assert longest_gap(story.history()).seconds == pytest.approx(0.001)
 
 
+def test_a_gap_whose_ends_round_to_one_time_is_given_by_its_length() -> None:
+    history = Story([*steady(0, 5), Row(99, 5, took=0.035), *steady(5.1, 10, start=100)]).history()
+    assert Outage().check(history, 0).evidence[0].message == "no durable commit for 35 ms at 5.0 s"
+
+
 def test_without_a_fault_the_whole_load_counts() -> None:
     story = Story([*steady(0, 1), *refused(1, 4), *steady(4, 10, start=50)])
     gap = longest_gap(story.history())

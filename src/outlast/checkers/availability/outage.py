@@ -272,10 +272,9 @@ class Outage:
         cause = cause if gap.partition is None else f" in partition {gap.partition}{cause}"
         lasted = "" if gap.ended else ", and the cluster was still unavailable when the workload ended"
         what = "no durable commit" if self.lasting else "no successful operation"
-        message = (
-            f"{what} from {seconds_in(history, gap.start_ns):.1f} s to {seconds_in(history, gap.end_ns):.1f} "
-            f"s{cause}{lasted}"
-        )
+        first, last = (f"{seconds_in(history, at_ns):.1f} s" for at_ns in (gap.start_ns, gap.end_ns))
+        period = f"for {seconds_beside(gap.seconds, self.limit)} at" if first == last else f"from {first} to"
+        message = f"{what} {period} {last}{cause}{lasted}"
         evidence = Evidence(
             message,
             (),
