@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -101,3 +102,27 @@ def test_a_pod_that_stays_pending_is_named_with_the_reason(database: Database) -
     assert done.code != 0, done
     assert f"the pod {primary} is Pending: Unschedulable" in done.out, done
     database.wait_until_healthy()
+
+
+@pytest.mark.slow
+def test_a_smart_shutdown_counts_as_downtime_for_new_connections(database: Database) -> None:
+    def replace_pods(grace_s, lifecycle):
+        spec = {
+            "terminationGracePeriodSeconds": grace_s,
+            "containers": [{"name": "postgres", "lifecycle": lifecycle}],
+        }
+        where = ["--namespace", database.namespace]
+        patch = json.dumps({"spec": {"template": {"spec": spec}}})
+        database.api.kubectl("patch", *where, f"statefulset/{database.name}", "--patch", patch)
+        database.api.kubectl("delete", "pods", *where, "--grace-period=5", *database.pods())
+        database.wait_until_healthy()
+
+    usual_grace_s = database.pods()[str(database.primary())]["spec"]["terminationGracePeriodSeconds"]
+    stop = "pg_ctl stop -D $PATRONI_POSTGRESQL_DATA_DIR -m smart -t 40 || true"
+    try:
+        replace_pods(1800, {"preStop": {"exec": {"command": ["sh", "-c", stop]}}})
+        attach(database, "pod_delete")
+        done = drill("pod-delete", "--json", "--set", "checks.outage_s=20s")
+    finally:
+        replace_pods(usual_grace_s, None)
+    assert done.json["verdict"] == "fail" and done.json["connect_outage_s"] > 35, done
