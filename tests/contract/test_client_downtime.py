@@ -162,6 +162,11 @@ def test_a_write_through_a_local_pooler_is_credited_to_its_node(
         finally:
             pooler.kill()
     (primary,) = {seen["node"] for seen in report["transitions"] if seen["role"] == "primary"}
-    assert load_run(Path(report["store"]))[0].ops.node_names == (primary,)
-    assert report["connect_outage_s"] is not None
+    history = load_run(Path(report["store"]))[0]
+    assert history.ops.node_names == (primary,)
+    # Nothing failed, so the longest wait for a new connection is the slowest login and commit.
+    attempts = [one for one in history.connections if one.start_ns < history.end_ns]
+    assert {one.outcome for one in attempts} == {"committed"}
+    slowest_s = max(one.end_ns - max(one.start_ns, history.start_ns) for one in attempts) / NS_PER_S
+    assert report["connect_outage_s"] == pytest.approx(slowest_s, abs=1e-5)
     assert report["connections"]["refused"] == 0

@@ -233,6 +233,7 @@ class Terms:
         relink_s: See ``Rejoin``.
         workload: The workload whose operations are judged; "" for a check of the whole drill.
         traits: Of that workload.
+        fails_over: False if the settings rule out an automatic failover.
     """
 
     drill: DrillSpec
@@ -242,6 +243,7 @@ class Terms:
     relink_s: float = 0.0
     workload: str = ""
     traits: WorkloadTraits = _NO_WORKLOAD
+    fails_over: bool = True
 
     @property
     def params(self) -> Mapping[str, object]:

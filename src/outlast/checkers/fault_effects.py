@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.definition import definition_of
 from outlast.history.history import Ending, FaultRecord, History
@@ -121,7 +122,7 @@ def _details(fault: FaultRecord, history: History) -> dict[str, float | str | No
         "at_s": fault.at_ns,
         "healed_s": fault.healed_ns,
         "start_s": fault.started_ns,
-        "end_s": fault.end_ns,
+        "end_s": held_until_ns(fault),
     }
     seconds = {
         name: None if at_ns is None else round((at_ns - history.start_ns) / NS_PER_S, 3)

@@ -21,7 +21,8 @@ def difference_lines(differences: Sequence[SettingDifference]) -> list[str]:
     stated = sum(found.stated for found in differences)
     lines = [
         f"  {plural(len(differences), 'setting differs', 'settings differ')} from the programs' defaults; "
-        f"you set {stated or 'none'} of them. --json and --html list them all."
+        f"the cluster's file or preset, the drill and --set account for {stated or 'none'} of them. "
+        "--json and --html list them all."
     ]
     unstated = (found for found in differences if found.affects_failover and not found.stated)
     for program, group in groupby(unstated, key=lambda found: found.program):

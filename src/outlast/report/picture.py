@@ -12,6 +12,7 @@ from typing import Final
 
 import numpy as np
 
+from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.durability.writes import missing_writes, seconds_in
 from outlast.history.access import _BOOKKEEPING, reads, with_function
 from outlast.history.history import History
@@ -49,7 +50,7 @@ def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -
     for _, missing in missing_writes(history):
         writes[columns(ops.complete_ns[acknowledged & missing])] = "!"
     for fault in history.faults:
-        first, last = columns(np.array([fault.started_ns, fault.end_ns or end_ns]))
+        first, last = columns(np.array([fault.started_ns, held_until_ns(fault) or end_ns]))
         faults[first : last + 1] = "="
     end_s = seconds_in(history, end_ns)
     signs, legend = (_LEADER_SIGNS, _LEADER_LEGEND) if has_leader else (SIGNS, LEGEND)

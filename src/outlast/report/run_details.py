@@ -14,7 +14,7 @@ from outlast.report.differences import difference_lines
 from outlast.report.findings import CheckResult
 from outlast.report.lines import VERDICT_STYLES, Lines
 from outlast.report.refusals import Refusal
-from outlast.report.run_report import FaultReport, RunReport, lateness_words
+from outlast.report.run_report import _AVAILABILITY_OF, FaultReport, RunReport, lateness_words
 
 EVIDENCE_MAX: Final = 5
 REFUSALS_MAX: Final = 5
@@ -110,7 +110,9 @@ def _workload(out: Lines, run: RunReport) -> None:
     if run.availability is not None:
         # Rounded down, so that a run with downtime never shows 100%.
         share = f"{int(round(run.availability * 10_000, 6)) / 100:g}%"
-        out.field("Availability", share + (" (not checked)" if run.fast_forward else ""))
+        out.field(
+            "Availability", f"{share} {_AVAILABILITY_OF}" + (" (not checked)" if run.fast_forward else "")
+        )
     out.field("Duration", run.load_end.summary if run.load_end else "")
     for number, refusal in enumerate(run.refused[:REFUSALS_MAX]):
         out.field("" if number else "Errors", _refusal(refusal))

@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Final
 
 import numpy as np
 
 from outlast.checkers.availability._connections import NEW_CONNECTIONS, longest_connect_gap
+from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.base import Verdict
 from outlast.checkers.fast_forward import flattered_limit
 from outlast.checkers.too_busy import figures as lateness_figures
@@ -41,6 +43,9 @@ from outlast.report.two_primaries import TwoPrimaries, two_primaries
 from outlast.units import NS_PER_S
 
 Number = int | float
+
+_AVAILABILITY_OF: Final = "of the application's operations from 0 s on succeeded and were not lost"
+_SLOW_HEALING_S: Final = 0.5
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +106,12 @@ class FaultReport:
     @property
     def when(self) -> str:
         """When it held, in words."""
-        return span(self.at_s, self.healed_s) if self.start_s is None else span(self.start_s, self.end_s)
+        if self.start_s is None:
+            return span(self.at_s, self.healed_s)
+        held = span(self.start_s, self.end_s)
+        if not self.ending and self.end_s and self.healed_s and self.healed_s - self.end_s > _SLOW_HEALING_S:
+            return f"{held} (healing took until {self.healed_s:.1f} s)"
+        return held
 
     @property
     def note(self) -> str:
@@ -369,7 +379,7 @@ def _fault(fault: FaultRecord, history: History) -> FaultReport:
         fault.evidence,
         fault.means,
         since_start(fault.started_ns),
-        None if fault.end_ns is None else since_start(fault.end_ns),
+        None if (end_ns := held_until_ns(fault)) is None else since_start(end_ns),
         fault.ending,
         fault.ending_evidence,
         fault.permanent,

@@ -43,11 +43,15 @@ class TwoPrimaries:
     @property
     def summary(self) -> str:
         """What happened, in a sentence."""
-        text = f"{' and '.join(self.nodes)} were both primary from {self.start_s:.1f} s to {self.end_s:.1f} s"
+        text = f"{' and '.join(self.nodes)} were both primary at least from {self.start_s:.1f} s to {self.end_s:.1f} s"
         if self.committed is None:
             return f"{text}; this workload cannot determine which of them committed writes"
-        if len(self.committed) != 1:
-            return f"{text}; {'both' if self.committed else 'neither'} acknowledged writes"
+        if not self.committed:
+            return f"{text}; neither acknowledged writes"
+        if len(self.committed) > 1:
+            return (
+                f"{text}; both acknowledged writes (roles are sampled, while split brain is timed by commits)"
+            )
         (other,) = set(self.nodes) - set(self.committed)
         if other in self.synchronous:
             why = f"commits on {other} had to wait for a synchronous standby"

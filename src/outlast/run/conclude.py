@@ -183,6 +183,7 @@ async def conclude(
             "model_s": model.outage_s,
             "model": model.reason,
             "relink_s": model.relink_s,
+            "fails_over": model.fails_over,
             DIFFERENCES: [
                 one.to_document() for one in await asyncio.to_thread(differences, cluster, prepared)
             ],
@@ -280,7 +281,8 @@ def judge_again(
     ranks: Mapping[str, int] = {}
     if drill.checks.get("by_priority", False):
         ranks = priorities(stored_nodes(document.cluster, f"the cluster of {document.name}"))
-    terms = Terms(drill, model_s, len(document.plan), ranks, relink_s)
+    fails_over = bool(document.notes.get("fails_over", True))
+    terms = Terms(drill, model_s, len(document.plan), ranks, relink_s, fails_over=fails_over)
     findings = [_run_until(checker, history, deadline) for checker in make_checkers(terms)]
     findings += unjudged_limits(drill.checks, [finding.name for finding in findings])
     findings = _in_context(findings, history, document)

@@ -160,7 +160,14 @@ def prepared_again(prepared: PreparedDrill, cluster: Cluster) -> PreparedDrill:
 def cluster_checkers(drill: DrillSpec, planned: int, cluster: Cluster) -> tuple[Checker, ...]:
     """Return the checkers of a drill on a cluster. planned: injections in its plan."""
     model = outage_model(cluster, drill.route or own_route(cluster))
-    terms = Terms(drill, model.outage_s, planned, priorities(cluster.spec.nodes), model.relink_s)
+    terms = Terms(
+        drill,
+        model.outage_s,
+        planned,
+        priorities(cluster.spec.nodes),
+        model.relink_s,
+        fails_over=model.fails_over,
+    )
     return make_checkers(terms)
 
 

@@ -118,11 +118,13 @@ class OutageModel:
     outage_s: the longest outage after the loss of a primary that its documentation allows, and reason: the
     sum behind it, for the report. relink_s: how long a member's dead connection to a peer may stay unnoticed after
     a partition, by the system's own time-outs, where that is long; a rejoin after one is given so much more.
+    fails_over: False if the settings rule out an automatic failover, however long the primary is down.
     """
 
     outage_s: float
     reason: str
     relink_s: float = 0.0
+    fails_over: bool = True
 
 
 Progress = Callable[[str], None]

@@ -6,6 +6,7 @@ import pytest
 from histories import Row, Story, fault, refused, seen, steady
 
 from outlast.checkers.availability.outage import Outage, availability, longest_gap
+from outlast.checkers.availability.promotions import Promotions
 from outlast.checkers.base import Verdict
 from outlast.history.op import ABORTED, UNSENT, Outcome
 
@@ -85,8 +86,21 @@ def test_the_parts_are_detect_promote_and_route() -> None:
 def test_a_sample_taken_after_the_first_ack_does_not_make_a_part_negative() -> None:
     story = failover(observations=[seen(1, "n1", "primary", 1), seen(7, "n2", "primary", 2)])
     gap = longest_gap(story.history())
-    assert (gap.promote_s, gap.route_s) == (0, 0)
+    assert (gap.promote_s, gap.route_s) == (None, 0)
     assert gap.detect_s == pytest.approx(gap.seconds)
+
+
+def test_a_commit_dates_a_promotion_that_was_sampled_later() -> None:
+    samples = [seen(1, "n1", "primary", 1), seen(5.9, "n2", "standby", 1), seen(6.4, "n2", "primary", 2)]
+    assert Promotions().check(failover(observations=samples).history(), 0).summary == "promoted: n2 at 6.0 s"
+
+
+@pytest.mark.parametrize(("every", "route_s"), [(1, pytest.approx(2.001)), (30, None)])
+def test_the_pause_between_rare_writes_is_not_reconnection(every: int, route_s: object) -> None:
+    rows = [*steady(0, 3), *refused(3, 9), *steady(9, 21, start=100, node="n2", timeline=2)][::every]
+    samples = [seen(1, "n1", "primary", 1), seen(7, "n2", "primary", 2)]
+    gap = longest_gap(Story(rows, faults=[fault(3)], observations=samples, end=21).history())
+    assert (gap.detect_s, gap.promote_s, gap.route_s) == (pytest.approx(4), None, route_s)
 
 
 def test_without_a_new_primary_there_are_no_parts() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from histories import Row, Story, fault, s, seen, steady
@@ -10,8 +11,12 @@ from histories import Row, Story, fault, s, seen, steady
 from outlast.checkers.availability.promotions import LeaderChanges
 from outlast.checkers.availability.steady import Success, Throughput
 from outlast.checkers.base import Verdict
+from outlast.config import load_cluster
+from outlast.config.loader import stored_drill
 from outlast.history.history import History
 from outlast.history.op import Outcome
+from outlast.plugins.repmgr.settings import outage_model
+from outlast.run.prepare import cluster_checkers
 
 
 def struck(*, refused_at: float | None = None) -> History:
@@ -58,6 +63,16 @@ def test_a_change_of_leader_is_shown_with_who_came_after_whom() -> None:
 def test_a_primary_that_only_came_back_is_no_failover() -> None:
     history = led((0, "n1", 1), (4, "n1", 2))
     assert LeaderChanges(1, 5).check(history, 0).verdict == Verdict.FAIL
+
+
+@pytest.mark.parametrize(("mode", "verdict"), [("automatic", Verdict.INVALID), ("manual", Verdict.FAIL)])
+def test_a_failover_that_is_turned_off_need_not_be_waited_for(mode: str, verdict: Verdict) -> None:
+    spec = load_cluster("repmgr", [f"repmgr.failover={mode}"])
+    drill = {"name": "x", "route": "libpq", "workload": {"append": {}}, "duration": 10}
+    stated = stored_drill({**drill, "checks": {"leader_changes": 1}}, "x")
+    checkers = cluster_checkers(stated, 1, SimpleNamespace(spec=spec, model=outage_model(spec)))
+    (checker,) = (one for one in checkers if one.name == "leader_changes")
+    assert checker.check(led((0, "n1", 1)), 0).verdict == verdict
 
 
 def test_a_load_too_short_for_a_failover_proves_nothing_of_one() -> None:

@@ -12,6 +12,7 @@ from outlast.checkers.availability.rejoin import Rejoin
 from outlast.checkers.base import Verdict
 from outlast.history.history import Ending, FaultRecord, History, NodeObservation
 from outlast.report.picture import picture
+from outlast.report.run_report import _fault
 from outlast.units import NS_PER_S
 
 
@@ -33,6 +34,15 @@ def test_the_text_chart_spans_the_load_and_draws_a_fault_from_its_start_to_its_e
     indent = len("pg-node-1  ")
     assert next(line for line in lines if line.startswith("faults"))[indent:] == "   " + "=" * 11
     assert lines[-2].endswith(" 60 s")
+
+
+def test_a_slow_healing_is_not_shown_as_part_of_the_fault() -> None:
+    history = sixty_seconds()
+    (off,) = history.faults
+    off = replace(off, healing_ns=off.ended_ns, ended_ns=None, ending="")
+    assert _fault(off, history).when == "from 3.0 s to 13.0 s (healing took until 30.0 s)"
+    assert _fault(replace(off, healed_ns=None), history).when == "from 3.0 s, not healed"
+    assert picture(replace(history, faults=(off,)), width=60) == picture(history, width=60)
 
 
 def test_a_rejoin_is_timed_from_the_real_end() -> None:

@@ -34,7 +34,7 @@ def test_a_second_primary_that_committed_nothing_is_reported(durability: str, re
 def test_two_writers_are_not_called_one() -> None:
     rows = steady(0, 8) + steady(4, 10, start=100, node="n2", timeline=2)
     (period,) = two_primaries(Story(rows, observations=primary("n1", 0, 8) + primary("n2", 4, 10)).history())
-    assert "both acknowledged writes" in period.summary
+    assert "at least from 4.0 s to 7.0 s; both acknowledged writes (roles are sampled" in period.summary
 
 
 @pytest.mark.parametrize(

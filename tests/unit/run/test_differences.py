@@ -61,6 +61,7 @@ def test_clients_without_timeouts_have_none_of_outlasts() -> None:
 def test_the_terminal_names_what_affects_failover_and_the_store_keeps_all() -> None:
     differences = tuple(found("patroni", [SERVICES]).values())
     lines = "\n".join(difference_lines(differences))
+    assert f"preset, the drill and --set account for {sum(one.stated for one in differences)} of" in lines
     assert "PgBouncer: server_login_retry 0.2 (default 15)" in lines
     assert "shared_buffers" not in lines
     assert stored_differences({DIFFERENCES: [one.to_document() for one in differences]}) == differences

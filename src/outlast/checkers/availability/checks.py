@@ -243,7 +243,9 @@ CHECKS: Final = (
     ),
     CheckDefinition(
         "leader_changes",
-        lambda terms: promotions.LeaderChanges(terms.count("leader_changes"), terms.model_outage_s),
+        lambda terms: promotions.LeaderChanges(
+            terms.count("leader_changes"), terms.model_outage_s if terms.fails_over else 0.0
+        ),
         Per.DRILL,
         LimitDefinition(
             "leader_changes",

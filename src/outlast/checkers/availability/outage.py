@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 import numpy as np
 
 from outlast.checkers.availability._connections import with_new_connections
+from outlast.checkers.availability._moments import primary_since_ns
 from outlast.checkers.availability._per_fault import judged_per_fault
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import (
@@ -31,6 +32,10 @@ _MANAGERS = ("manager", "dcs")
 _SAME_REPORT_NS: Final = 100
 """Acks that are this close were counted by one line of a program's output."""
 
+_IDLE_NS_MAX: Final = NS_PER_S // 4
+_IDLE_SHARE_MAX: Final = 0.1
+"""Reconnection is not measured if more than both of these may have been the pause between two writes."""
+
 OPEN_NS_MIN: Final = NS_PER_S // 10
 """An op that ends with the load was asked this short before: nothing is known of it, and nothing is wrong."""
 
@@ -40,7 +45,9 @@ class Gap:
     """The longest time without a surviving ack. fault: the one that began nearest to it, or None.
 
     ended: False when the load ended first. detect_s, promote_s, route_s: its parts, None where the
-    observations show no new primary; together they are seconds. partition: of a log, where only that one is meant.
+    observations show no new primary; together they are seconds. promote_s alone is None if detection was not observed
+    separately, and detect_s then covers both; route_s alone if clients wrote too rarely to measure it.
+    partition: of a log, where only that one is meant.
     """
 
     start_ns: int
@@ -205,20 +212,24 @@ def _split(gap: Gap, history: History, survived: Mask) -> Gap:
     def shows_loss(seen: NodeObservation) -> bool:
         return replaces(seen) or (seen.source in _MANAGERS and seen.node == old and seen.role != "primary")
 
-    promoted_ns = next((seen.at_ns for seen in later if seen.source == "node" and replaces(seen)), None)
+    promoted = next((seen for seen in later if seen.source == "node" and replaces(seen)), None)
     detected_ns = next((seen.at_ns for seen in later if shows_loss(seen)), None)
     ending = np.flatnonzero(survived & (history.ops.complete_ns == gap.end_ns))
     came_back = len(ending) > 0 and history.ops.node_name(int(ending[0])) == old
-    if not old or promoted_ns is None or detected_ns is None or not gap.ended or came_back:
+    if not old or promoted is None or detected_ns is None or not gap.ended or came_back:
         return replace(gap, fault=fault)
-    promoted_ns = min(promoted_ns, gap.end_ns)
+    promoted_ns = max(gap.start_ns, min(primary_since_ns(history, promoted.node, promoted.at_ns), gap.end_ns))
     detected_ns = min(detected_ns, promoted_ns)
+    route_ns = gap.end_ns - promoted_ns
+    sent_ns = int(history.ops.invoke_ns[ending].min(initial=gap.end_ns))
+    idle_ns = min(sent_ns - promoted_ns, _usual_pause_ns(np.sort(history.ops.complete_ns[survived])))
+    was_idle = idle_ns > max(_IDLE_NS_MAX, _IDLE_SHARE_MAX * route_ns)
     return replace(
         gap,
         fault=fault,
         detect_s=(detected_ns - gap.start_ns) / NS_PER_S,
-        promote_s=(promoted_ns - detected_ns) / NS_PER_S,
-        route_s=(gap.end_ns - promoted_ns) / NS_PER_S,
+        promote_s=(promoted_ns - detected_ns) / NS_PER_S if detected_ns < promoted_ns else None,
+        route_s=None if was_idle else route_ns / NS_PER_S,
     )
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import ClassVar
 
+from outlast.checkers.availability._moments import primary_since_ns
 from outlast.checkers.availability.windows import fault_windows
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
@@ -45,7 +46,10 @@ class Promotions:
         first = _first_seen(history)
         if not first:
             return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
-        later = [f"{node} at {seconds_in(history, at_ns):.1f} s" for (node, _), at_ns in first.items()][1:]
+        later = [
+            f"{node} at {seconds_in(history, primary_since_ns(history, node, at_ns)):.1f} s"
+            for (node, _), at_ns in first.items()
+        ][1:]
         said = f"promoted: {', '.join(later[:EVIDENCE_MAX])}" if later else "no node was promoted"
         said += f" and {len(later) - EVIDENCE_MAX:,} more" if len(later) > EVIDENCE_MAX else ""
         verdict = Verdict.FAIL if len(later) > self.limit else Verdict.PASS
@@ -103,7 +107,7 @@ class LeaderChanges:
 
     limit: 0 wants no change at all, since every run has at least that many.
     model_s: the longest outage that the system's own settings allow. A load that ended sooner after the first fault
-    proves nothing of who would have taken over.
+    proves nothing of who would have taken over. 0 if waiting longer would change nothing.
     """
 
     limit: int = 1
@@ -124,7 +128,7 @@ class LeaderChanges:
             )
         order = sorted(led)
         changes = [
-            (before, node, led[timeline, node])
+            (before, node, primary_since_ns(history, node, led[timeline, node]))
             for (_, before), (timeline, node) in pairwise(order)
             if node != before
         ]

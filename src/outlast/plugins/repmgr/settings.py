@@ -227,6 +227,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
         look_s + attempts * (pause_s + connect_s) + ELECTION_S,
         f"monitor_interval_secs {look_s} + reconnect_attempts {attempts} × (reconnect_interval {pause_s} "
         f"+ connect_timeout {connect_s}) + {ELECTION_S:g} s",
+        fails_over=REPMGR.of(spec).get("failover") != "manual",
     )
 
 

@@ -11,8 +11,14 @@ from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.wording import percent_beside, rounded_seconds
 from outlast.report.findings import CheckResult
-from outlast.report.run_report import RunReport
-from outlast.report.summary import OUTAGE_PHASES, Statement, summarize, was_detected_before_outage
+from outlast.report.run_report import _AVAILABILITY_OF, RunReport
+from outlast.report.summary import (
+    _UNTIL_PROMOTED,
+    OUTAGE_PHASES,
+    Statement,
+    summarize,
+    was_detected_before_outage,
+)
 
 FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_writers_s": "split_brain"}
 """The checks behind the three main figures."""
@@ -103,6 +109,7 @@ def _secondary(run: RunReport) -> Iterator[Figure]:
         check = run.check("availability")
         limit = check.limit if check and isinstance(check.limit, float) else 0.0
         text = percent_beside(run.availability, limit)
+        counted = f"{_AVAILABILITY_OF}. In the whole run, {counted}"
         yield Figure(
             "availability", "Availability", run.availability, text, "", counted, verdict=_verdict(check)
         )
@@ -133,11 +140,12 @@ class OutagePart:
     seconds: float
     width: float
     about: str
+    title: str = ""
 
     @property
     def label(self) -> str:
         """Its name for people."""
-        return OUTAGE_PHASES[f"{self.name}_s"]
+        return self.title or OUTAGE_PHASES[f"{self.name}_s"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +173,22 @@ _PARTS: Final = {
 }
 
 
+def _parts(gap: Gap, widest_s: float) -> tuple[OutagePart, ...]:
+    def part(name: str, seconds: float, about: str = "", title: str = "") -> OutagePart:
+        return OutagePart(name, seconds, seconds / widest_s * 100, about or _PARTS[name], title)
+
+    if gap.detect_s is None:
+        return ()
+    if gap.promote_s is None:
+        parts = [part("detect", gap.detect_s, _PARTS["promote"], _UNTIL_PROMOTED)]
+    else:
+        parts = [part("detect", gap.detect_s), part("promote", gap.promote_s)]
+    rest_s = gap.seconds - sum(one.seconds for one in parts)
+    if gap.route_s is None:
+        return (*parts, part("route", rest_s, title="reconnection and idle time"))
+    return (*parts, part("route", gap.route_s))
+
+
 def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> list[OutageSplit]:
     """Return each workload's outage beside the manager's model."""
     model_s = None if run.fast_forward else run.model.outage_s
@@ -174,10 +198,7 @@ def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> 
     splits = []
     for workload, gap in gaps.items():
         widest = max(gap.seconds, model_s or 0, limit_s or 0, 1e-9) * 1.001
-        parts = {"detect": gap.detect_s, "promote": gap.promote_s, "route": gap.route_s}
-        known = {name: seconds for name, seconds in parts.items() if seconds is not None}
-        if was_detected_before_outage(run, seconds_in(history, gap.start_ns), gap.detect_s):
-            known = {}
+        misleads = was_detected_before_outage(run, seconds_in(history, gap.start_ns), gap.detect_s)
         splits.append(
             OutageSplit(
                 workload,
@@ -185,10 +206,7 @@ def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> 
                 seconds_in(history, gap.end_ns),
                 gap.seconds,
                 gap.ended,
-                tuple(
-                    OutagePart(name, seconds, seconds / widest * 100, _PARTS[name])
-                    for name, seconds in known.items()
-                ),
+                () if misleads else _parts(gap, widest),
                 gap.seconds / widest * 100,
                 model_s,
                 (model_s or 0) / widest * 100,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
+from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.durability.split_brain import TwoWriters
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import FaultRecord, History
@@ -152,7 +153,7 @@ def _fault_label(fault: FaultRecord) -> str:
 
 
 def _fault_times(data: ChartData, fault: FaultRecord) -> tuple[float, float]:
-    end_s = data.end_s if fault.end_ns is None else seconds_in(data.history, fault.end_ns)
+    end_s = data.end_s if (end_ns := held_until_ns(fault)) is None else seconds_in(data.history, end_ns)
     return seconds_in(data.history, fault.started_ns), end_s
 
 

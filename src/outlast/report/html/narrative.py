@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast.checkers.availability._connections import SAME_OUTAGE_S, longest_connect_gap
+from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.availability.outage import Gap, longest_gap
 from outlast.checkers.durability.split_brain import TwoWriters
 from outlast.checkers.durability.writes import acks_of, final_values, seconds_in
@@ -122,10 +123,10 @@ def _fault(history: History, fault: FaultRecord) -> Iterator[NarrativeEvent]:
     at_s = seconds_in(history, fault.started_ns)
     by = f", using {' and '.join(fault.means)}" if fault.means else ""
     yield NarrativeEvent(at_s, "fault", f"The fault {fault_words(fault)} {bit[fault.effective]}{by}.")
-    if fault.end_ns is not None:
+    if (end_ns := held_until_ns(fault)) is not None:
         note = ending_note(fault.ending, fault.ending_evidence)
         ended = ("ended" if fault.ending else "was healed") + (f" ({note})" if note else "")
-        yield NarrativeEvent(seconds_in(history, fault.end_ns), "heal", f"The fault {fault.fault} {ended}.")
+        yield NarrativeEvent(seconds_in(history, end_ns), "heal", f"The fault {fault.fault} {ended}.")
 
 
 def _losses(losses: tuple[LossGroup, ...]) -> Iterator[NarrativeEvent]:

@@ -1,0 +1,33 @@
+"""When a fault was lifted and when a node took over, as closely as a run's records show."""
+
+from __future__ import annotations
+
+from outlast.history.access import writes
+from outlast.history.history import FaultRecord, History
+from outlast.history.op import Outcome
+
+
+def held_until_ns(fault: FaultRecord) -> int | None:
+    """Return when a fault ended by itself or its healing began; None if it never ended.
+
+    Healing may go on to start, rewind and reattach a server. That is recovery, not part of the fault.
+    """
+    if fault.ended_ns is None and fault.healed_ns is not None and fault.healing_ns is not None:
+        return fault.healing_ns
+    return fault.end_ns
+
+
+def primary_since_ns(history: History, node: str, sampled_ns: int) -> int:
+    """Return when a node that was first sampled as primary at sampled_ns is first known to have been one.
+
+    A write that it committed on the new timeline since the previous sample proves an earlier time.
+    """
+    ops = history.ops
+    own = [seen for seen in history.observations if (seen.source, seen.node) == ("node", node)]
+    timeline = next((seen.timeline for seen in own if seen.at_ns == sampled_ns), 0)
+    if not timeline or node not in ops.node_names:
+        return sampled_ns
+    previous_ns = max((seen.at_ns for seen in own if seen.at_ns < sampled_ns), default=sampled_ns)
+    proofs = writes(ops) & ops.outcome_is(Outcome.OK) & (ops.complete_ns > previous_ns)
+    proofs &= (ops.node == ops.node_names.index(node)) & (ops.timeline == timeline)
+    return int(ops.complete_ns[proofs].min(initial=sampled_ns))
