@@ -26,6 +26,7 @@ _LOSS_CHECKS: Final = ("lost_writes", "restorable")
 _WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
 _DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
 OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
+_UNTIL_PROMOTED: Final = "detection and promotion"
 _INSTANT_DETECTION_S: Final = 1.0
 _LATE_OUTAGE_S: Final = 5.0
 
@@ -235,11 +236,14 @@ def _downtime(run: RunReport, check: CheckResult | None, loss: CheckResult | Non
     limit = _number(check.limit)
     value = seconds_beside(outage_s, limit)
     phases = run.outage.to_document()
+    names = OUTAGE_PHASES | ({} if run.outage.promote_s else {"detect_s": _UNTIL_PROMOTED, "promote_s": ""})
     parts = [
         f"{name} {seconds:.1f} s"
-        for key, name in OUTAGE_PHASES.items()
-        if (seconds := _number(phases[key])) is not None
+        for key, name in names.items()
+        if name and (seconds := _number(phases[key])) is not None
     ]
+    if parts and run.outage.route_s is None:
+        parts.append(f"reconnection {NOT_MEASURED} (the rest includes idle time between writes)")
     start_s = _number(_details(check).get("from_s"))
     is_of_connections = bool(_details(check).get(NEW_CONNECTIONS))
     if is_of_connections or (

@@ -36,6 +36,14 @@ def test_a_loss_within_its_limit_is_still_stated() -> None:
     assert (summary.data_loss.value, summary.data_loss.limit) == ("1 write", "at most 5 writes")
 
 
+@pytest.mark.parametrize("promote_s", [None, 0.0], ids=["not measured", "as older runs store it"])
+def test_a_phase_that_was_not_measured_has_no_figure(promote_s: float | None) -> None:
+    run = run_of("x", "pass", CheckResult("outage", PASS, "", 10.0), outage=OutagePhases(7.2, promote_s))
+    assert summarize(run).downtime.detail == (
+        "detection and promotion 7.2 s, reconnection not measured (the rest includes idle time between writes)"
+    )
+
+
 def test_a_duplicate_is_not_called_data_loss() -> None:
     assert summarize(run_of("x", "fail", loss(0))).headline == "The lost_writes check failed: its summary."
 

@@ -10,6 +10,7 @@ from typing import Final
 
 import numpy as np
 
+from outlast.checkers.availability._moments import primary_since_ns
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.rules import Fact, SymptomKind
 from outlast.checkers.definition import definition_of
@@ -153,7 +154,8 @@ def _about_primary(
     down_ns = max((seen.at_ns for seen in own if seen.role != "primary"), default=None)
     if serving is not None:
         facts.add("new-primary")
-        outcome = f"{serving.node} was promoted at {seconds_in(history, serving.at_ns):.1f} s"
+        promoted_ns = primary_since_ns(history, serving.node, serving.at_ns)
+        outcome = f"{serving.node} was promoted at {seconds_in(history, promoted_ns):.1f} s"
     elif own and (down_ns is None or _missed_a_probe(own, start_ns, end_ns)):
         facts.add("primary-stayed")
         outcome = f"{old.node} remained the primary"
