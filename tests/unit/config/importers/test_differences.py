@@ -103,6 +103,7 @@ def test_a_role_without_a_password_needs_a_rule_that_trusts_it(tmp_path):
     files = edited(PATRONI, "password: second-secret", "")
     assert "admit replication as copier without a password" in decisive(tmp_path, files)[0]
     assert decisive(tmp_path, edited(files, "/32 scram-sha-256", "/32 trust")) == []
+    assert decisive(tmp_path, edited(files, "password: first-secret", "")) == []  # all were stripped
 
 
 def test_containers_on_separate_networks_are_decisive(tmp_path):

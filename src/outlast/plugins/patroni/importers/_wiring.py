@@ -113,12 +113,14 @@ def _record_logins(walk: Walk, node: str, *, is_complete: bool) -> None:
         hosts = words_of(host_and_port(str(walk.get_unseen("postgresql", "listen") or "*"))[0])
         return "loopback" if {"*", "localhost", "0.0.0.0", "127.0.0.1", "::"} & set(hosts) else "own address"
 
+    roles = ("superuser", "replication", "rewind")
+    with_password = [
+        role for role in roles if walk.get_unseen("postgresql", "authentication", role, "password")
+    ]
+
     def need(purpose: str, database: str, role: str, local_switch: str = "") -> None:
-        lacks_password = (
-            is_complete
-            and user(role)
-            and not walk.get_unseen("postgresql", "authentication", role, "password")
-        )
+        # A file without any password was stripped of them, or gets them from the environment.
+        lacks_password = is_complete and user(role) and with_password and role not in with_password
         login = NeededLogin(purpose, database, user(role), has_password=not lacks_password)
         walk.draft.logins.append(
             replace(login, origin=origin(local_switch), node=node) if local_switch else login
