@@ -11,7 +11,7 @@ from outlast.history.assessment import ConfigChange
 DiffLineKind = Literal["file", "hunk", "added", "removed", "context"]
 
 _KINDS: Final[dict[str, DiffLineKind]] = {"@": "hunk", "+": "added", "-": "removed"}
-_INTRODUCED_COMMAND: Final = re.compile(r"([A-Z][^'\"]*?:) (.+)", re.DOTALL)
+_INTRODUCED_COMMAND: Final = re.compile(r"((?:\(\w+\) )?[A-Z][^'\"]*?:|\(\w+\)) (.+)", re.DOTALL)
 
 
 def diff_lines(diff: str) -> list[tuple[DiffLineKind, str]]:
@@ -38,6 +38,7 @@ def steps_of(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
     """Return each distinct step as its prose and its command, either of which may be empty.
 
     A step that ends with a full stop is prose. Any other is a command, which a sentence and a colon may introduce.
+    A leading mark in parentheses belongs to the prose.
     """
     steps = []
     for step in dict.fromkeys(step for change in changes for step in change.steps):
