@@ -76,7 +76,9 @@ class UserFiles:
         document = Document(to_document(self.spec), {(): Place("the remedy")})
         document = apply_overrides(document, stated, has_setting=ClusterSpec.has_setting, what="cluster")
         after = validate(ClusterSpec, document)
-        change = SettingsChange(self.spec, after, _changed(self.spec, after, stated), self.origins)
+        change = SettingsChange(
+            self.spec, after, _changed(self.spec, after, stated), self.origins, self.snapshot
+        )
         editing = _Editing(self, change, self.snapshot)
         left = [group for group in _groups(change) if not editing.attempt(group)]
         steps = [*self._steps(change, left), *self._outdated_options(change)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from pydantic import JsonValue
@@ -13,6 +13,7 @@ from pydantic import JsonValue
 from outlast.config.cluster import ClusterSpec
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source
+from outlast.config.snapshot import FileSnapshot
 from outlast.registry import Registry
 
 PARAMETERS: Final[Path] = ("postgresql", "parameters")
@@ -35,12 +36,14 @@ class SettingsChange:
         after: The cluster with the whole remedy.
         settings: The new values, by their keys in the cluster file.
         origins: The lines of the user's files that state each key's present value.
+        snapshot: The user's files as they were read.
     """
 
     before: ClusterSpec
     after: ClusterSpec
     settings: Mapping[Path, JsonValue]
     origins: Mapping[Path, Sequence[At]]
+    snapshot: FileSnapshot = field(default_factory=FileSnapshot, repr=False)
 
     def only(self, paths: Iterable[Path]) -> SettingsChange:
         """Return the change of some of the keys."""
