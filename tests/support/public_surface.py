@@ -1,6 +1,6 @@
 """The public surface as sorted lines, one for each thing that a user may rely on.
 
-    python tests/support/public_surface.py     adds today's lines to the snapshot; run it for each release
+    python tests/support/public_surface.py     adds today's lines to the snapshots; CI fails while they are stale
 
 An addition makes new lines and changes no old one. Whatever is optional has a line that says so.
 """
@@ -8,6 +8,7 @@ An addition makes new lines and changes no old one. Whatever is optional has a l
 from __future__ import annotations
 
 import argparse
+import ast
 import inspect
 import json
 import re
@@ -33,6 +34,7 @@ from outlast.plugins.monitoring.exporter.metrics import LabCollector
 from raftlog.config import ENVIRONMENT, NodeConfig
 
 SNAPSHOT: Final = Path(__file__).with_name("released") / "surface.txt"
+MODULES: Final = SNAPSHOT.with_name("modules.txt")
 CHECKOUT: Final = Path(outlast.__file__).parents[2]
 Lines = Iterator[str]
 
@@ -163,5 +165,30 @@ def current() -> set[str]:
     return {line for part in parts for line in part()}
 
 
+def defined_names(source: Path = Path(outlast.__file__).parents[1]) -> dict[str, set[str]]:
+    """Return the public functions and classes of each public module."""
+    names = {}
+    for path in source.rglob("*.py"):
+        parts = str(path.relative_to(source)).removesuffix(".py").removesuffix("/__init__").split("/")
+        # The files in a "programs" directory are scripts, which run when they are imported.
+        if "programs" not in parts[:-1] and not any(part.startswith("_") for part in parts):
+            kinds = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
+            defined = (node.name for node in ast.parse(path.read_bytes()).body if isinstance(node, kinds))
+            names[".".join(parts)] = {name for name in defined if not name.startswith("_")}
+    return names
+
+
+def released_names() -> dict[str, set[str]]:
+    """Return the snapshot of modules, each with its functions and classes."""
+    return {module: set(names) for module, *names in map(str.split, MODULES.read_text().splitlines())}
+
+
+def add_names(names: dict[str, set[str]]) -> None:
+    known = released_names()
+    known |= {module: own | known.get(module, set()) for module, own in names.items()}
+    MODULES.write_text("".join(" ".join([module, *sorted(known[module])]) + "\n" for module in sorted(known)))
+
+
 if __name__ == "__main__":
+    add_names(defined_names())
     SNAPSHOT.write_text("".join(f"{line}\n" for line in sorted({*released(), *current()})), encoding="utf-8")

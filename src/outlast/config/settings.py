@@ -12,7 +12,7 @@ from pydantic_core import to_jsonable_python
 
 from outlast.config.builds import buildable
 from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import ClusterNeeds, DrillSpec, WorkloadSpec
+from outlast.config.drill import DrillSpec, WorkloadSpec
 from outlast.config.sections import SECTIONS
 from outlast.config.validate import settings_of
 from outlast.registry import warn_once
@@ -78,6 +78,5 @@ def _rows(kind: type, scope: Scope, prefix: str = "") -> Iterator[Setting]:
 
 
 def _default(field: FieldInfo) -> JsonValue:
-    default = field.get_default(call_default_factory=True, validated_data={})
-    value: JsonValue = {} if isinstance(default, ClusterNeeds) else to_jsonable_python(default)
+    value: JsonValue = to_jsonable_python(field.get_default(call_default_factory=True, validated_data={}))
     return value

@@ -6,12 +6,13 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from public_surface import released_names
 from tests.unit.config.importers.test_importers import Machine
 
 from outlast.moved import successors
 from outlast.pace import scaled
 
-RELEASED = (Path(__file__).parents[2] / "support/released/modules.txt").read_text().split()
+RELEASED = released_names()
 
 
 def python(*arguments):
@@ -22,6 +23,15 @@ def test_every_released_module_can_be_imported():
     assert len(RELEASED) > 700
     done = python("-c", "import importlib, sys; [*map(importlib.import_module, sys.argv[1:])]", *RELEASED)
     assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_every_released_function_and_class_can_be_imported():
+    assert "create_topics" in RELEASED["raftlog.kafka.requests"]
+    check = """import importlib, sys
+for module, *names in map(str.split, sys.argv[1:]):
+    [print(module, name) for name in names if not hasattr(importlib.import_module(module), name)]"""
+    done = python("-c", check, *(" ".join([module, *names]) for module, names in RELEASED.items()))
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
 def test_the_table_points_at_modules_that_exist():

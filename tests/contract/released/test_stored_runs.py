@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import tarfile
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from outlast.cli.main import run
+from outlast.history.live_samples import SAMPLES_FILE, read_samples
 from outlast.web.run_index import RunIndex
 
 RELEASED = Path(__file__).parents[2] / "support/released"
@@ -20,10 +22,17 @@ RUNS = {
     "20261226T090039Z-lost-writes-c53b": {"verdict": "fail", "acked": 494, "acked_lost": 142},
     "20261226T105240Z-kv-partition-633d": {"verdict": "pass", "acked": 2261},  # of the suite consensus
     "20261226T105328Z-soak-36e6": {"verdict": "pass", "drill": "soak"},
+    "20261227T075812Z-switchover-8601": {"verdict": "pass", "acked_lost": 0},
+    "20261227T075834Z-primary-partition-3f87": {"verdict": "fail", "acked": 848, "acked_lost": 92},
 }
 """What the release that stored a run reported of it."""
 MATRIX, CAMPAIGN = "20261226T084138Z-matrix-9e20", "20261226T090134Z-campaign-ffa7"
-STORED = RUNS | {MATRIX: {"verdict": "pass"}, CAMPAIGN: {"verdict": "pass"}}
+STORED = RUNS | {
+    MATRIX: {"verdict": "pass"},
+    CAMPAIGN: {"verdict": "pass"},
+    "20261227T075946Z-campaign-2669": {"verdict": "pass"},
+    "20261227T082042Z-assess-e747": {"verdict": "fail", "duration_s": 183.3},
+}
 CODES = {"pass": 0, "fail": 1}
 
 
@@ -35,6 +44,7 @@ def _as_the_releases_left_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
         ("0.1.0/runs", "holdfast"),
         ("0.1.0/suite-and-soak", "holdfast"),
         ("0.2.0/runs", "outlast"),
+        ("0.6.0/runs", "outlast"),
     ):
         with tarfile.open(RELEASED / f"{archive}.tar.gz") as packed:
             packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
@@ -65,6 +75,18 @@ def test_a_stored_run_is_written_as_junit(name: str, capsys, tmp_path: Path) -> 
 def test_a_run_is_judged_again_with_the_same_verdict(name: str, capsys) -> None:
     code, result = ask(capsys, "check", "--format", "holdfast", name)
     assert (result["verdict"], code) == (RUNS[name]["verdict"], CODES[result["verdict"]])
+
+
+def test_the_current_version_has_stored_data() -> None:
+    assert {"runs.tar.gz", "raftlog.tar.gz"} <= {
+        path.name for path in (RELEASED / version("outlast")).iterdir()
+    }
+
+
+def test_the_samples_of_the_live_page_are_read(tmp_path: Path) -> None:
+    folder = tmp_path / "outlast/runs" / max(RUNS)
+    lab = json.loads((folder / "live.json").read_text())["lab"]
+    assert len(read_samples(folder, lab, 0)) == len((folder / SAMPLES_FILE).read_text().splitlines()) > 10
 
 
 def test_listings_have_the_runs_of_both_state_folders(capsys) -> None:
