@@ -8,6 +8,13 @@ inputs:
   reports:
     description: Folder for the verdicts as JUnit and the reports as pages, kept as an artifact
     default: outlast-reports
+  artifact:
+    description: Name of the artifact; by default, the folder's name with a random suffix, so that it is unique in a matrix
+    default: ""
+outputs:
+  artifact:
+    description: Name of the uploaded artifact
+    value: ${{ steps.artifact.outputs.name }}
 runs:
   using: composite
   steps:
@@ -38,6 +45,14 @@ runs:
         done
         (echo '```text'; cat "$REPORTS/verdicts.txt"; echo '```') >> "$GITHUB_STEP_SUMMARY"
         outlast down --all
+    - name: Name the artifact
+      id: artifact
+      if: always()
+      shell: bash
+      env: {NAME: "${{ inputs.artifact }}", REPORTS: "${{ inputs.reports }}"}
+      run: |
+        unique="$REPORTS-$GITHUB_JOB-$(head -c 8 /proc/sys/kernel/random/uuid)"
+        echo "name=${NAME:-${unique//[^A-Za-z0-9_-]/-}}" >> "$GITHUB_OUTPUT"
     - if: always()
       uses: actions/upload-artifact@v4
-      with: {name: "${{ inputs.reports }}", path: "${{ inputs.reports }}"}
+      with: {name: "${{ steps.artifact.outputs.name }}", path: "${{ inputs.reports }}"}

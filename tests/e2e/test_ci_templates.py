@@ -31,7 +31,7 @@ def assert_kept(reports: Path) -> None:
 def test_the_action_runs_step_by_step(tmp_path: Path) -> None:
     clone = clean_clone(tmp_path)
     action: Any = YAML(typ="safe").load(clone / "action.yml")
-    inputs = {"run": RUN, "reports": "reports"}
+    inputs = {"run": RUN, "reports": "build/reports", "artifact": ""}
     paths, variables, summary = (tmp_path / name for name in ("path", "env", "summary"))
     environment = {
         **os.environ,
@@ -39,6 +39,8 @@ def test_the_action_runs_step_by_step(tmp_path: Path) -> None:
         "GITHUB_ACTION_PATH": str(clone),
         "GITHUB_PATH": str(paths),
         "GITHUB_ENV": str(variables),
+        "GITHUB_JOB": "drill",
+        "GITHUB_OUTPUT": str(tmp_path / "output"),
         "GITHUB_STEP_SUMMARY": str(summary),
     }
     for step in action["runs"]["steps"]:
@@ -51,7 +53,8 @@ def test_the_action_runs_step_by_step(tmp_path: Path) -> None:
         if paths.exists():
             environment["PATH"] = f"{paths.read_text().strip()}:{os.environ['PATH']}"
             environment |= dict(line.split("=", 1) for line in variables.read_text().splitlines())
-    assert_kept(tmp_path / "reports")
+    assert_kept(tmp_path / "build/reports")
+    assert re.fullmatch(r"name=build-reports-drill-[0-9a-f]{8}\n", (tmp_path / "output").read_text())
     assert re.search(r"^PASS  .*\n +postgres-kill on ", summary.read_text(), re.M)
 
 

@@ -107,6 +107,7 @@ def test_they_are_written_with_what_makes_a_grafana_load_them(tmp_path: Path) ->
     assert {path.stem for path in folder.glob("*.json")} == {board.file for board in DASHBOARDS}
     source = json.loads((tmp_path / "grafana/provisioning/datasources/outlast.yaml").read_text())
     assert source["datasources"][0]["url"] == "http://prometheus:9090"
+    assert "isDefault" not in source["datasources"][0]  # Grafana does not start with two defaults
 
 
 def test_a_folder_that_cannot_be_written_is_refused(tmp_path: Path) -> None:

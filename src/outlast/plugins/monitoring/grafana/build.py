@@ -14,7 +14,7 @@ from grafana_foundation_sdk.builders import prometheus, statetimeline, table, ti
 from grafana_foundation_sdk.builders import stat as stat_panel
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.models.common import BigValueTextMode
-from grafana_foundation_sdk.models.dashboard import DataSourceRef
+from grafana_foundation_sdk.models.dashboard import DataSourceRef, VariableOption
 
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUERY, json_path
 from outlast.plugins.monitoring.grafana.model import Dashboard, DashboardPanel
@@ -40,7 +40,12 @@ def grafana_json(dashboard: Dashboard) -> str:
         .refresh("5s")
         .time("now-5m", "now")
         .timezone("utc")
-        .with_variable(make.DatasourceVariable("datasource").label("Prometheus").type("prometheus"))
+        .with_variable(
+            make.DatasourceVariable("datasource")
+            .label("Prometheus")
+            .type("prometheus")
+            .current(VariableOption(text="Outlast", value="Outlast"))
+        )
     )
     for row in dashboard.rows:
         builder = builder.with_row(make.Row(row.title))

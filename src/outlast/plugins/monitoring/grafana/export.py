@@ -37,7 +37,6 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
         "type": "prometheus",
         "access": "proxy",
         "url": prometheus_url,
-        "isDefault": True,
         "jsonData": {
             "timeInterval": f"{SCRAPE_S}s"
         },  # or Grafana's smallest step is 15 s, longer than a failover
@@ -49,9 +48,9 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
     }
     return {
         **{
-            f"{DASHBOARDS_FOLDER}/{board.file}.json": dashboard_json(board.file).replace(
-                '"uid": "outlast-', f'"uid": "{name}-'
-            )
+            f"{DASHBOARDS_FOLDER}/{board.file}.json": dashboard_json(board.file)
+            .replace('"uid": "outlast-', f'"uid": "{name}-')
+            .replace(': "Outlast"', f': "{name.title()}"')
             for board in DASHBOARDS
         },
         **{
