@@ -91,6 +91,10 @@ DYNAMIC_KEYS: Final = frozenset(
 )
 """Settings that Patroni keeps in the DCS. ``postgresql`` may stand in both places; a node's own file wins."""
 
+_OTHER_STORES: Final = ("consul", "etcd", "exhibitor", "kubernetes", "raft", "zookeeper")
+_PROBED: Final = {"etcd3": ("host", "hosts"), "postgresql": ("listen", "data_dir", "bin_dir", "bin_name")}
+"""What Patroni's validator checks by connecting or by running a program. It probes ``restapi`` too."""
+
 BRING_UP_TIMING: Final = TIMINGS["fast"]
 """While a cluster is brought up the loop is short, whatever the profile: less waiting for the next round."""
 
@@ -143,18 +147,26 @@ def refused_settings(spec: ClusterSpec) -> str:
     """
     if not PATRONI.of(spec):
         return ""
+    for store in _OTHER_STORES:
+        if store in PATRONI.of(spec):
+            return f"patroni.{store} cannot be used, because this lab runs its own etcd3; remove the section"
     with kept_umask():  # 0.15 s, for those who set something
         from patroni.validator import schema
 
     dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
     own = {key: value for key, value in PATRONI.of(spec).items() if key not in DYNAMIC_KEYS}
     asked = deepcopy(merge({"bootstrap": {"dcs": dynamic}}, own))  # it writes into what it looks at
+    asked.pop("restapi", None)
+    for name, keys in _PROBED.items():
+        if isinstance(section := asked.get(name), Mapping):
+            asked[name] = {key: value for key, value in section.items() if key not in keys}
+    unchecked = ("restapi", *(f"{name}.{key}" for name, keys in _PROBED.items() for key in keys))
     said = [
         f"patroni.{path} {result.error}"
         for result in schema.validate(asked)
         if not result.status
         and _is_set(PATRONI.of(spec), path := result.path.removeprefix("bootstrap.dcs."))
-        and path.split(".")[0] != "restapi"  # its ports are tried on this machine, which is not the lab
+        and path not in unchecked
     ]
     return f"Patroni rejects the configuration: {'; '.join(said)}" if said else ""
 

@@ -202,7 +202,7 @@ def _objection(haproxy: str, text: str) -> str | None:
     """Return why a HAProxy refuses a configuration. Every drill on a cluster asks about the same one."""
     done = subprocess.run(
         [haproxy, "-c", "-f", "/dev/stdin"],
-        input=text,
+        input=f"{text}\nresolvers default\n",  # or it connects to this machine's name servers
         capture_output=True,
         text=True,
         timeout=scaled(ANSWER_TIMEOUT_S),
