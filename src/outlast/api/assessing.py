@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import logging
 import secrets
-import shlex
 from contextlib import closing
 from pathlib import Path
 
+from outlast._secrets import redacted_command
 from outlast.api.loop_thread import LoopThread
 from outlast.clock import now_ns
 from outlast.errors import ConfigError
@@ -68,7 +68,7 @@ def assess(
         request = AssessmentRequest(
             spec=subject.spec,
             seed=chosen_seed,
-            replay=shlex.join(["outlast", "assess", *names, *words]),
+            replay=redacted_command(["outlast", "assess", *names, *words]),
             objectives=objectives,
             budget_s=budget_s,
             simulate=simulate,

@@ -13,6 +13,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import redacted_value
 from outlast.api.lab_cluster import OwnCluster
 from outlast.api.recording import Recording
 from outlast.clock import deadline_ns, now_ns, timestamp
@@ -69,7 +70,7 @@ def keep(cluster: OwnCluster, test: str, where: Path | None, injected: int, reco
             for log, path in logs.items():
                 with contextlib.suppress(OSError):
                     _copy_end(path, folder / f"{node}-{re.sub(r'[^A-Za-z0-9.-]+', '-', log)}.log")
-        (folder / "cluster.json").write_text(json.dumps(to_document(cluster.spec), indent=2))
+        (folder / "cluster.json").write_text(json.dumps(redacted_value(to_document(cluster.spec)), indent=2))
         with contextlib.suppress(OutlastError):
             (folder / "status.json").write_text(json.dumps(asdict(cluster.view()), indent=2))
         lines.append(f"logs      {folder}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-import shlex
 import shutil
 import sys
 from collections.abc import Mapping
@@ -13,6 +12,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
+from outlast._secrets import redacted_command
 from outlast.api.loop_thread import LoopThread
 from outlast.checkers.base import Verdict
 from outlast.config import DrillSpec
@@ -198,7 +198,7 @@ class Recording:
                 self._prepared,
                 RunRequest(
                     seed=secrets.randbits(SEED_BITS),
-                    replay=shlex.join(sys.argv),
+                    replay=redacted_command(sys.argv),
                     new_folder=lambda _name: self.folder,
                 ),
                 nemesis=self._hand,

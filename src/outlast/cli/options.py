@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import secrets
-import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, fields
 from functools import wraps
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
+from outlast._secrets import redacted_command
 from outlast.cli.value_type import RegisteredChoice, ValueType
 from outlast.units import parse_duration_s
 
@@ -119,7 +119,7 @@ class RunOptions:
 
         return RunRequest(
             seed=self.seed,
-            replay=shlex.join(replay),
+            replay=redacted_command(replay),
             system=self.system,
             lab=self.lab,
             overrides=tuple(overrides),

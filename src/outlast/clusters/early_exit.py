@@ -11,8 +11,10 @@ from collections.abc import AsyncIterator, Iterable
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import secrets_in
 from outlast.config import ClusterSpec
 from outlast.config.importers.base import is_secret, without_secrets
+from outlast.config.serialise import to_document
 from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
 from outlast.files import last_lines
 from outlast.hosts.agent import exit_watch
@@ -80,6 +82,7 @@ async def _interrupted_by(task: asyncio.Task[object]) -> AsyncIterator[None]:
 
 def _secrets(lab_folder: Path, spec: ClusterSpec) -> list[str]:
     secrets = [value for name, value in dict(spec.environment).items() if is_secret(name)]
+    secrets += secrets_in(to_document(spec) | {"differences": None})
     with contextlib.suppress(HostError):  # none have been generated yet
         secrets += credentials.load(lab_folder).passwords.values()
     return secrets

@@ -17,6 +17,7 @@ from pathlib import Path as FilePath
 
 from pydantic import JsonValue
 
+from outlast._secrets import redacted_value, secrets_in, without
 from outlast.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, Path, ReadError
 from outlast.config.formats.base import VALUES_MAX as VALUES_MAX
 from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
@@ -71,8 +72,14 @@ class Document:
         place = self.place(path)
         if placeholder := placeholder_in(self._value(path)):
             return unfilled(placeholder, file=place.file, line=place.line, key=dotted(path)[:200])
+        secrets = secrets_in(self._value(path), dotted(path))
+        message = without(message, [*secrets, *(repr(secret[:40])[1:-1] for secret in secrets)])
         return ConfigError(
-            message, file=place.file, key=dotted(path)[:200] or None, line=place.line, hint=hint
+            message,
+            file=redacted_value(place.file),
+            key=dotted(path)[:200] or None,
+            line=place.line,
+            hint=hint,
         )
 
     def _value(self, path: Path) -> object:
@@ -199,7 +206,7 @@ def kind_of(value: object) -> str:
         case int() | float():
             return f"the number {value}"
         case str():
-            return f"the string {value[:40]!r}" + ("…" if len(value) > 40 else "")
+            return f"the string {redacted_value(value)[:40]!r}" + ("…" if len(value) > 40 else "")
         case dict():
             return "a mapping"
         case list() | tuple():

@@ -30,7 +30,7 @@ def validate(kind: type[Model], document: Document, *, context: str | None = Non
     except ValidationError as error:
         faults = [_Fault(detail, kind) for detail in error.errors(include_url=False)]
         first = min(faults, key=lambda fault: document.place(fault.path).line or 0)
-        raise first.error(document) from error
+        raise first.error(document) from None  # pydantic's error quotes the values
 
 
 def settings_of(kind: type) -> dict[str, FieldInfo]:

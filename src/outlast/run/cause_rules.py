@@ -12,6 +12,7 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
+from outlast._secrets import redacted_log
 from outlast.checkers.base import Finding
 from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.checkers.causes.rules import CauseFile, CauseRule, LinePattern
@@ -23,6 +24,7 @@ from outlast.history.cluster_logs import LOG_RULES
 from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
+from outlast.run._stored_configuration import known_secrets
 from outlast.run.differences import rendered_cluster
 from outlast.run.said import what_was_said
 from outlast.run.setting_changes import with_setting_change
@@ -106,7 +108,9 @@ def logged_lines(
     system = _logging_system(cluster.spec.system, notes or {})
     rules = [*rules_of(system), CauseRule("steps", (), "", tuple(_steps_of(system).values()))]
     lines = what_was_said(cluster, start_ns, now_ns(), rules=rules, faults=faults)
-    return tuple(sorted([*lines, *waits], key=lambda line: line.at_ns))
+    secrets = known_secrets(cluster)
+    kept = (replace(line, text=redacted_log(line.text, secrets)) for line in (*lines, *waits))
+    return tuple(sorted(kept, key=lambda line: line.at_ns))
 
 
 def explained_again(

@@ -49,6 +49,7 @@ from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
 from outlast.routes.registry import outage_model
+from outlast.run._stored_configuration import without_secrets
 from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast.run.checks import Terms, make_checkers, measured_availability, not_installed
 from outlast.run.collected_logs import collect_logs
@@ -206,6 +207,7 @@ async def judge_and_store(
     history: History, document: RunDocument, checkers: Sequence[Checker], start: RunStart, *more: More | None
 ) -> RunResult:
     """Run the checkers on a history and store both in start.folder. document: without its findings and verdict."""
+    document = without_secrets(document)
     findings = [
         await asyncio.to_thread(run_checker, checker, history, scaled(CHECK_TIMEOUT_S))
         for checker in checkers

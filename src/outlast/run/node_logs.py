@@ -6,8 +6,9 @@ import contextlib
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import redacted_log
 from outlast.clusters.service_registry import log_files
-from outlast.run._stored_configuration import store_configuration
+from outlast.run._stored_configuration import known_secrets, store_configuration
 from outlast.systems.base import Cluster
 
 FOLDER: Final = "logs"
@@ -22,11 +23,11 @@ def store_logs(cluster: Cluster, folder: Path) -> None:
     The configuration that the logs belong to is stored beside them.
     """
     store_configuration(cluster, folder)
-    place = folder / FOLDER
+    place, secrets = folder / FOLDER, known_secrets(cluster)
     for member in cluster.spec.members():
         for log, path in log_files(cluster, member.name).items():
             with contextlib.suppress(OSError):
-                text = end_of(path)
+                text = redacted_log(end_of(path).decode(errors="replace"), secrets).encode()
                 if text:
                     place.mkdir(exist_ok=True, mode=0o700)
                     (place / f"{member.name}-{log}.log").write_bytes(text)

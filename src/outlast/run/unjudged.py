@@ -27,6 +27,7 @@ from outlast.history.store import RECORDINGS, RunDocument, save_run
 from outlast.report.findings import CheckResult, finding_document
 from outlast.report.postgresql_version import RAN, PostgresqlVersion
 from outlast.report.suite_report import CodeCheckReport
+from outlast.run._stored_configuration import without_secrets
 from outlast.run.cause_rules import diagnostician_for, logged_lines
 from outlast.run.collected_logs import collect_logs
 from outlast.run.node_logs import store_logs
@@ -133,6 +134,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
             "duration_s": round(seconds_between(what.began_ns, now_ns()), 3),
         },
     )
+    document = without_secrets(document)
     said: tuple[Said, ...] = ()
     if what.cluster is not None:
         logs = await collect_logs(what.cluster, folder, what.start_ns or what.began_ns, what.faults)

@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from outlast._secrets import redacted_value
 from outlast.history.differences import SettingDifference
 
 _SWITCHES: Final = {
@@ -64,7 +65,7 @@ class RenderedSettings:
             value, default = self.values[name], table.defaults.get(self._key(name))
             if re.fullmatch(table.wiring, name) or (default is not None and same_value(value, default)):
                 continue
-            shown = "(hidden)" if _SECRET.search(name) else value
+            shown = "(hidden)" if _SECRET.search(name) else redacted_value(value, name)
             affects_failover = self._key(name) in ranks
             found.append(
                 SettingDifference(table.program, name, shown, default, name in self.stated, affects_failover)

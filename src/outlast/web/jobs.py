@@ -10,13 +10,13 @@ import asyncio
 import contextlib
 import json
 import secrets
-import shlex
 import signal
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
 
+from outlast._secrets import redacted_command
 from outlast.clock import wall_ms
 from outlast.errors import ConfigError
 from outlast.history.history import JSON
@@ -76,7 +76,9 @@ class JobList:
             raise ConfigError(
                 f"{RUNNING_MAX} commands are already running", hint="wait for one to finish, or stop one"
             )
-        job = CommandJob(secrets.token_hex(4), what, lab, shlex.join(["outlast", *arguments]), wall_ms())
+        job = CommandJob(
+            secrets.token_hex(4), what, lab, redacted_command(["outlast", *arguments]), wall_ms()
+        )
         process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "outlast.cli.main", arguments[0], "--json", *arguments[1:]),
             stdin=asyncio.subprocess.DEVNULL,

@@ -16,6 +16,7 @@ from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Verdict
 from outlast.checkers.quoted import quoted
 from outlast.clock import now_ns
+from outlast.config.cluster import ClusterSpec
 from outlast.history.history import Said
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument, load_run, save_run
@@ -108,7 +109,8 @@ def test_the_end_of_a_long_log_is_stored_and_says_what_is_not(
     log = tmp_path / "patroni.log"
     log.write_bytes(b"a line of a log\n" * (LOG_BYTES_MAX // 10))
     cluster = cluster_of({"patroni": log, "gone": tmp_path / "gone"}, monkeypatch)
-    monkeypatch.setattr(cluster, "lab", SimpleNamespace(hosts={}), raising=False)
+    cluster.lab, cluster.credentials = SimpleNamespace(hosts={}), SimpleNamespace(passwords={})
+    cluster.spec = ClusterSpec(system="streaming", nodes=["pg-node-2"])
     store_logs(cluster, tmp_path)
     (stored,) = (tmp_path / "logs").iterdir()
     text = stored.read_text()

@@ -7,8 +7,8 @@ import pytest
 from pages import partition_history
 from program import outlast_in_process
 
+from outlast._secrets import HIDDEN, redacted
 from outlast.history.store import RunDocument, save_run
-from outlast.run._stored_configuration import HIDDEN, redacted
 
 
 @pytest.mark.parametrize(
@@ -29,6 +29,9 @@ from outlast.run._stored_configuration import HIDDEN, redacted
         ("curl -u %s http://a/", "me:abc"),
         ('curl -H "Authorization: Basic %s" http://a/', "YWJj"),
         ("  stats auth %s", "admin:abc"),
+        ("git clone https://%s@example.org/a", "abc"),
+        ("curl https://hooks.example.org/%s -d x", "T0/B0/abc"),
+        ("login %s now", "ghp_" + "a1" * 18),
     ],
 )
 def test_a_secret_inside_a_value_is_hidden(line: str, secret: str) -> None:

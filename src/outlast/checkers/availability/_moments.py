@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from outlast.history.access import writes
 from outlast.history.history import FaultRecord, History
 from outlast.history.op import Outcome
 
+_SLOW_HEALING_NS: Final = 500_000_000
+
 
 def held_until_ns(fault: FaultRecord) -> int | None:
-    """Return when a fault ended by itself or its healing began; None if it never ended.
+    """Return when a fault ended by itself or was healed; None if it never ended.
 
-    Healing may go on to start, rewind and reattach a server. That is recovery, not part of the fault.
+    A slow healing goes on to start, rewind and reattach a server. That is recovery, not part of the fault.
     """
     if fault.ended_ns is None and fault.healed_ns is not None and fault.healing_ns is not None:
-        return fault.healing_ns
+        is_slow = fault.healed_ns - fault.healing_ns > _SLOW_HEALING_NS
+        return fault.healing_ns if is_slow else fault.end_ns
     return fault.end_ns
 
 

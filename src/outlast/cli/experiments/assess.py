@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 import click
 
+from outlast._secrets import redacted_command
 from outlast.cli._differences import accept_option, warn_of_differences
 from outlast.cli.console import ERR
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
@@ -194,7 +194,7 @@ def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
         ("--format", options.format_),
     )
     simulation = ["--no-simulate"] if options.no_simulate else []
-    return shlex.join(["outlast", "assess", *sources, *stated, *simulation, *options.words()])
+    return redacted_command(["outlast", "assess", *sources, *stated, *simulation, *options.words()])
 
 
 COMMANDS: Final = (assess,)

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import hashlib
 import json
-import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Final
 import click
 
 import outlast
+from outlast._secrets import redacted_command
 from outlast.cli._differences import accept_option, require_acceptance
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.experiments import chaos, drills
@@ -283,7 +283,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
         cells=cells,
         command=tuple(command),
         seed=options.seed,
-        replay=shlex.join(replay),
+        replay=redacted_command(replay),
         started=timestamp(),
         digest=hashlib.sha256(json.dumps(resolved).encode()).hexdigest(),
         reuse_labs=options.reuse_labs,

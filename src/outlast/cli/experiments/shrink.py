@@ -12,6 +12,7 @@ from typing import Final
 
 import click
 
+from outlast._secrets import HIDDEN
 from outlast.checkers.too_busy import is_by_time
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
@@ -127,6 +128,10 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
         folder = new_run_folder("shrink")
         try:
             with Reporter(f"shrink {document.name}") as progress:
+                if HIDDEN in str((document.cluster, document.drill)):
+                    progress(
+                        f"warning: the run was stored without its secrets, so these settings are now {HIDDEN}"
+                    )
                 seeds, repeats = itertools.count(options.seed), Repeats(options.fails, options.of)
                 shrinker = Shrinker(whole, blamed, seeds, repeats, executor_for(folder), folder, progress)
                 case = await shrinker.fewest_faults(suspects(whole.drill, history, findings))

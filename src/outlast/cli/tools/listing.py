@@ -296,7 +296,8 @@ def _cell(item: Mapping[str, JSON], key: str) -> str:
     if key == "about" and isinstance(reason := item.get("available"), str):
         return f"{value} [unavailable: {reason}]"
     if key == "description" and "scope" in item:
-        default = _cell(item, "default")
+        # The default of a drill's cluster is not in the form that a file takes.
+        default = "" if item.get("key") == "cluster" else _cell(item, "default")
         return f"{value} [{item['scope']} setting{default and f'; default: {default}'}]"
     if (key, value) == ("verdict", "runs"):
         return "running"

@@ -59,7 +59,9 @@ def parse_yaml(
         return _Builder(YAML(typ="safe", pure=True).parse(text), tags=tags, repeated=repeated).document()
     except MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        raise ReadError(error.problem or "invalid YAML", mark.line + 1 if mark else None) from error
+        problem = re.sub(r"(?<=tag handle).*", "", error.problem or "invalid YAML")
+        # The parser's own error quotes the line, which may hold a password.
+        raise ReadError(problem, mark.line + 1 if mark else None) from None
     except (YAMLError, ValueError) as error:
         raise ReadError(f"invalid YAML: {error}".splitlines()[0]) from error
 
@@ -95,11 +97,11 @@ class _Builder:
     def _value(self, event: Event, path: Path) -> object:
         if isinstance(event, AliasEvent):
             if event.anchor not in self._anchors:
-                raise ReadError(f"undefined alias *{event.anchor}", _line(event))
+                raise ReadError("undefined alias; quote a value that starts with *", _line(event))
             return self._anchors[event.anchor]
         assert isinstance(event, NodeEvent)  # the parser's grammar leaves nothing else here
         if isinstance(event, ScalarEvent | CollectionStartEvent) and event.tag is not None and not self._tags:
-            raise ReadError(f"YAML tags are not supported, got {event.tag}", _line(event))
+            raise ReadError("YAML tags are not supported; quote a value that starts with !", _line(event))
         if len(path) > DEPTH_MAX:
             raise ReadError(f"nested more than {DEPTH_MAX} levels deep", _line(event))
         value: object

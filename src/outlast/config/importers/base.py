@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from pydantic import JsonValue
 
+from outlast._secrets import HIDDEN, redacted_value, secrets_in
 from outlast.config.document import Document, parse_document, read_text
 from outlast.config.formats.base import Lines
 from outlast.config.formats.templates import first_statement, unfilled
@@ -135,11 +136,12 @@ def merged(value: JsonValue) -> JsonValue:
 
 def is_secret(key: str) -> bool:
     """Return whether a key names a password or something as secret."""
-    return _SECRET_KEY.search(key) is not None
+    return _SECRET_KEY.search(key) is not None or bool(secrets_in("value", key))
 
 
 def without_secrets(text: str) -> str:
     """Return a text in which what looks like a password is ``…``."""
+    text = redacted_value(text).replace(HIDDEN, "…")
     return _SECRET_WORD.sub(lambda match: (match["key"] or match["scheme"]) + "…", text)
 
 

@@ -23,7 +23,7 @@ _FROM_A_POD: Final = (
 )
 
 
-class UnknownFormatError(ConfigError):
+class _UnknownFormatError(ConfigError):
     """No importer recognises a file."""
 
 
@@ -67,7 +67,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
                     hint="if the chart deploys an operator's resource, import the output of helm template; otherwise "
                     f"{_FROM_A_POD}",
                 )
-        raise UnknownFormatError(
+        raise _UnknownFormatError(
             "cannot detect the file format",
             file=source.file,
             hint=f"specify it with --format: {', '.join(known.name for known in by_rank())}",

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import json
 import math
 import shutil
 from collections.abc import Callable, Mapping
@@ -10,10 +12,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import redacted_value, secrets_in
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.lifecycle import check_spec, provide_programs
 from outlast.clusters.lookup import lab_folder
 from outlast.config import ClusterSpec, load_cluster
+from outlast.config.document import read_document
 from outlast.config.writing import written, written_drill
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
@@ -139,7 +143,10 @@ class Assessor:
             simulations: Runs the batches of the simulation.
         """
         with in_use(store):
-            return await self._run(store, labs, simulations)
+            try:
+                return await self._run(store, labs, simulations)
+            finally:
+                _remove_secrets(store)
 
     async def _run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
         self._store = store
@@ -363,3 +370,11 @@ def _described(spec: ClusterSpec) -> str:
         *(["watchdog"] if spec.watchdog else []),
     ]
     return f"{spec.name}: {', '.join(parts)}"
+
+
+def _remove_secrets(store: Path) -> None:
+    """Rewrite the stored cluster and drills without the secrets that the runs needed."""
+    for path in (*store.glob("*.yaml"), *store.glob("drills/*.yaml")):
+        with contextlib.suppress(ConfigError, OSError):
+            if secrets_in(document := read_document(path).data):
+                path.write_text(json.dumps(redacted_value(document), indent=2))

@@ -14,7 +14,6 @@ import contextlib
 import io
 import json
 import secrets
-import shlex
 import shutil
 import zipfile
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -27,6 +26,7 @@ from typing import Final
 from distributed import Client, get_worker
 
 import outlast
+from outlast._secrets import redacted_command
 from outlast.clock import now_ns
 from outlast.errors import HarnessError, UnavailableError
 from outlast.experiments.campaigns.executor import LocalExecutor
@@ -151,7 +151,7 @@ async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunE
                 return RunEnd(HarnessError.exit_code, {"error": {"message": "the run was cancelled"}}), b""
             await asyncio.wait([run], timeout=LOOK_S)
         end = run.result()
-        end = replace(end, document={**end.document, "replay": shlex.join(["outlast", *words])})
+        end = replace(end, document={**end.document, "replay": redacted_command(["outlast", *words])})
         if end.document.get("verdict") == "pass" or not (store := end.document.get("store")):
             return end, b""
         archive = await asyncio.to_thread(shutil.make_archive, str(folder / "store"), "zip", store)

@@ -21,12 +21,12 @@ machine may have caused it. One that ended by an error of the lab counts as unkn
 
 from __future__ import annotations
 
-import shlex
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from outlast._secrets import redacted_command
 from outlast.checkers.base import Verdict, worst
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters import lookup
@@ -230,7 +230,9 @@ def _cell(request: RunRequest, source: str, profile: str, name: str) -> _Cell:
         where, sets = ["--system", source, "--profile", profile], tuple(request.overrides)
         own = replace(request, lab=None, system=source, overrides=(*sets, f"profile={profile}"))
     replay = ["outlast", "drill", name, *where, *(word for text in sets for word in ("--set", text))]
-    return _Cell(source, name, drill, requested_cluster(drill, own), replace(own, replay=shlex.join(replay)))
+    return _Cell(
+        source, name, drill, requested_cluster(drill, own), replace(own, replay=redacted_command(replay))
+    )
 
 
 def _check_some(cells: Sequence[_Cell], check: Callable[[DrillSpec, ClusterSpec], None]) -> None:

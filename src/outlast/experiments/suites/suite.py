@@ -11,13 +11,13 @@ run on that lab.
 from __future__ import annotations
 
 import asyncio
-import shlex
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import redacted_command
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import excused, figures
 from outlast.clock import now_ns, seconds_between, timestamp
@@ -283,7 +283,7 @@ async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> Membe
 
     own = replace(
         request,
-        replay=shlex.join(replay),
+        replay=redacted_command(replay),
         say=lambda text: request.say(f"{name}: {text}"),
         new_folder=new_folder,
     )

@@ -16,7 +16,7 @@ from outlast.plugins.postgres.importers._harmless import is_volatile
 from outlast.plugins.postgres.importers._other_files import note_unread
 from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
 from outlast.plugins.postgres.importers.draft import Draft, host_and_port, words_of
-from outlast.plugins.postgres.importers.walk import last_key_wins
+from outlast.plugins.postgres.importers.walk import _last_key_wins
 
 _TYPICAL: Final = r"(?:initial.cluster|listen.(?:client|peer).urls|advertise.client.urls|election.timeout)"
 _AS_YAML: Final = re.compile(rf"""^(\s*["'])?{_TYPICAL}["']?:""", re.MULTILINE)
@@ -49,7 +49,7 @@ class EtcdImporter:
     def read(self, source: Source, draft: Draft) -> None:
         """Take the timeouts and limits, and compare the members with those that Patroni's files list."""
         if _AS_YAML.search(source.text):
-            document = last_key_wins(source, draft)
+            document = _last_key_wins(source, draft)
             options = {
                 name: (_text(value), At(source.file, document.place((name,)).line, name))
                 for name, value in document.data.items()

@@ -34,7 +34,7 @@ from outlast.plugins.postgres.importers.draft import (
 )
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import note_unfilled_version
-from outlast.plugins.postgres.importers.walk import Walk, last_key_wins
+from outlast.plugins.postgres.importers.walk import Walk, _last_key_wins
 
 _PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
 _NODE_VARIABLE: Final = re.compile(
@@ -193,7 +193,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
         elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
             lines[number] = ""  # the node has its name, and a variable overrides the scope
     try:
-        document = last_key_wins(replace(source, text="\n".join(lines)), draft)
+        document = _last_key_wins(replace(source, text="\n".join(lines)), draft)
     except ConfigError:
         if is_template:
             return False

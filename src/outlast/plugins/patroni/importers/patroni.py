@@ -23,6 +23,7 @@ from outlast.plugins.patroni.importers.servers import hba as hba
 from outlast.plugins.patroni.importers.show_config import is_dynamic_config, read_live_config
 from outlast.plugins.patroni.importers.stores import store as store
 from outlast.plugins.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
+from outlast.plugins.postgres.importers._harmless import SECRET_LEFT_OUT, may_hold_secret
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import (
@@ -32,7 +33,7 @@ from outlast.plugins.postgres.importers.postgres import (
     why_no_user,
 )
 from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import Walk, last_key_wins, switch
+from outlast.plugins.postgres.importers.walk import Walk, _last_key_wins, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _NUMBER: Final = r"(9\.[0-6]|[12]\d(?:\.\d{1,2})?)"
@@ -60,7 +61,7 @@ class PatroniImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take one node, and what it says of the cluster."""
-        document = last_key_wins(source, draft)
+        document = _last_key_wins(source, draft)
         if is_dynamic_config(document.data):
             read_live_config(document, source.file, draft)
         elif _is_selected(Walk(document, draft, source.file)):
@@ -382,6 +383,9 @@ def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue)
     elif name in PRIORITY_TAGS:
         priority = parse_int(value)
         value = 1 if priority is None else max(priority, 0)
+    elif name != "replicatefrom" and may_hold_secret(name, value):
+        draft.leave_out(at, SECRET_LEFT_OUT, harmless=True)
+        return
     node.tags[name] = switch(value)
     draft.accept(at, f"nodes.{node.name}.tags.{name}: {shown(value)}")
 

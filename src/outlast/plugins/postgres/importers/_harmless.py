@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from outlast._secrets import secrets_in
 from outlast.config.formats.base import Path
+from outlast.config.importers.base import is_secret
 
 _MONITORING: Final = (
     r"pg_stat_(statements|kcache|monitor)|auto_explain|"
@@ -63,3 +65,12 @@ def is_password(name: str) -> bool:
 def is_volatile(directory: object) -> bool:
     """Return whether a data directory is in a place that a reboot usually empties."""
     return re.match(r"/(dev/shm|tmp|run|var/run)(/|$)", str(directory)) is not None
+
+
+SECRET_LEFT_OUT: Final = "the value may hold a secret, so it is not imported"
+_OPAQUE: Final = re.compile(r"://|(?=[A-Za-z+=]*\d)(?=\d*[A-Za-z])[A-Za-z0-9+=]{16}|[0-9a-f-]{36}")
+
+
+def may_hold_secret(name: str, value: object) -> bool:
+    """Return whether a custom parameter or tag is better left out. Any URL or random string may be a credential."""
+    return is_secret(name) or bool(secrets_in(value, name) or _OPAQUE.search(str(value)[:4096]))

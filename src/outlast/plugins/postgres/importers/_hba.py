@@ -21,7 +21,7 @@ from outlast.plugins.postgres.importers._topology import machine_of, nodes_on
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
 from outlast.plugins.postgres.importers.postgres import TLS_ON, take_hba
 from outlast.plugins.postgres.servers.access import REPLICATOR
-from outlast.plugins.postgres.servers.hba import PASSWORD_METHODS, HbaRule, parse_rule
+from outlast.plugins.postgres.servers.hba import PASSWORD_METHODS, HbaRule, _parse_rule
 
 REPLICATION: Final = "replication"
 _ADDED: Final = "the lab adds rules that admit all of its nodes and clients"
@@ -105,7 +105,7 @@ def _parsed(draft: Draft, stated: HbaRules) -> Iterator[tuple[At, HbaRule]]:
     """Yield the rules that can match. One that does not parse is a difference of its own."""
     for at, line in stated.lines:
         with contextlib.suppress(ValueError):
-            rule = parse_rule(line)
+            rule = _parse_rule(line)
             if rule and rule.kind not in (
                 "hostgssenc",
                 "hostnossl" if TLS_ON in draft.supplied else "hostssl",

@@ -11,6 +11,7 @@ from typing import Final
 
 from pydantic import JsonValue
 
+from outlast._secrets import redacted_value, secrets_in
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, ImportNote, shown
 from outlast.config.overrides import parse_override
@@ -233,6 +234,8 @@ class DraftState:
             harmless: Whether the change that ``why`` explains is harmless.
         """
         self.expect_same(at, to, value)
+        if secrets_in(value):
+            value, why, harmless = redacted_value(value), "the secret in it is not imported", False
         key = ".".join(map(str, to))
         before, first = self.settings.get(to, (value, at))
         held = self.precedences.get(to, Precedence.FILE)

@@ -38,7 +38,7 @@ def _fit_postgresql(draft: Draft) -> None:
         value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
         libraries += [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
     version = draft.settings.get(("version",)) or draft.defaults.get(("version",))
-    major = version[0] if version is not None else managers_major(draft)
+    major = version[0] if version is not None else _managers_major(draft)
     assert major is None or isinstance(major, int)
     wanted = tuple(libraries)
     if major is None and (lacking := draft.machine.lacking(None, wanted)):
@@ -72,7 +72,7 @@ def _fit_postgresql(draft: Draft) -> None:
                 draft.leave_out(at, reason)
 
 
-def managers_major(draft: Draft) -> int | None:
+def _managers_major(draft: Draft) -> int | None:
     """Return the installed PostgreSQL that has the manager's extension, or None if there is none or it needs none."""
     manager = system(draft.system)
     if isinstance(manager, PostgresSystem) and manager.needs_extension:

@@ -11,7 +11,12 @@ from pydantic import JsonValue
 from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, is_secret, shown
 from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
-from outlast.plugins.postgres.importers._harmless import PARAMETERS, is_volatile
+from outlast.plugins.postgres.importers._harmless import (
+    PARAMETERS,
+    SECRET_LEFT_OUT,
+    is_volatile,
+    may_hold_secret,
+)
 from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.walk import switch
@@ -107,6 +112,8 @@ def take_parameters(
 
 def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
     """Return whether a failover goes the same way without a parameter that the lab cannot take."""
+    if "." in name and may_hold_secret(name, value):  # an application's or an extension's login
+        return True
     if name == "listen_addresses":  # Patroni overrides it, and the port
         return draft.system == "patroni" or bool({"*", "0.0.0.0"} & set(words_of(value)))
     if name == "port":
@@ -149,6 +156,8 @@ def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
         if name == "archive_mode" and switch(value) is False:
             return ""
         return "your WAL archive is not available in the lab; set backup=on to add one"
+    if "." in name and may_hold_secret(name, value):
+        return SECRET_LEFT_OUT
     if is_secret(name) and name != "password_encryption":
         return "passwords are not imported; the lab generates its own"
     if "{{" in str(value):

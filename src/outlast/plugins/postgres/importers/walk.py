@@ -115,7 +115,7 @@ class Walk:
             yield path
 
 
-def last_key_wins(source: Source, draft: Draft) -> Document:
+def _last_key_wins(source: Source, draft: Draft) -> Document:
     """Return the YAML of a program that accepts duplicate keys, with a warning for each. Raises ConfigError."""
     repeated: list[tuple[str, int]] = []
     document = source.yaml(repeated)

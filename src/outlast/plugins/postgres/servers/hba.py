@@ -51,7 +51,7 @@ class HbaRule:
 def rule_error(line: str) -> str | None:
     """Return why PostgreSQL cannot load a line of pg_hba.conf, or None if it can."""
     try:
-        parse_rule(line)
+        _parse_rule(line)
     except ValueError as error:
         return str(error)
     return None
@@ -63,7 +63,7 @@ def refused_rules(spec: ClusterSpec) -> str | None:
     for line in POSTGRESQL.of(spec).pg_hba:
         if error := rule_error(line):
             return f"postgresql.pg_hba: PostgreSQL cannot load the rule {shown(line)}: {error}"
-        if rule := parse_rule(line):
+        if rule := _parse_rule(line):
             rules[line] = rule
     for database, user in (("postgres", SUPERUSER), ("replication", REPLICATOR)):
         for node in spec.nodes:
@@ -90,7 +90,7 @@ def _matches(rule: HbaRule, spec: ClusterSpec, database: str, user: str, address
     return has_database and has_address and bool({user, "all"} & set(rule.users))
 
 
-def parse_rule(line: str) -> HbaRule | None:
+def _parse_rule(line: str) -> HbaRule | None:
     """Return a line's rule, or None if it has none. Raises ValueError."""
     fields = [field for field in _FIELD.findall(line) if not field.startswith("#")]
     if not fields or (fields[0] == "include_if_exists" and len(fields) == 2):

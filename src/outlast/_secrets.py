@@ -1,0 +1,131 @@
+"""Finds and hides secrets in settings, commands and logs.
+
+A secret is recognised by its name (``api_token``, ``password=`` in a connection string), by its place in a URL, or by
+a well-known shape, such as a private key.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import shlex
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+from urllib.parse import quote
+
+HIDDEN: Final = "REDACTED"
+_SHORT_SECRET_CHARS: Final = 12
+
+# Only the end of a name counts, so that settings such as password_encryption and passfile keep their values.
+_NAME: Final = (
+    r"(?:password|(?<!\bpool_)passwd|passphrase|pwd|secrets?|token|credentials?|signature|salt"
+    r"|(?:auth|api|access|account|secret|private|encryption|license|signing)key|(?<![a-z])(?:pass|key|sig))"
+)
+_SECRET_KEY: Final = re.compile(
+    rf"(?:{_NAME}|^auth|authorization)(?:_?\d+|_base|_hash)?$|password_(?!encr|file)", re.IGNORECASE
+)
+_SECRET_VALUE: Final = re.compile(
+    rf"""(?P<lead>
+        {_NAME} \\?["']? [ \t]*[=:][ \t]*
+        | -{_NAME} [ \t]+ (?!-)
+        | {_NAME} [ \t]+ (?=')
+        | \b(?:sshpass[ \t]+-p[ \t]* | (?:stats[ \t]+auth | bearer | authorization:[ \t]*\w+)[ \t]+)
+        | [ \t](?:-u|--user)[ \t=]+ (?=\S+:)
+    )(?:
+        (?P<nested>''(?=[^\s'])|\\['"]) (?:'{{4}}|.)+? (?P=nested)  # quoted inside a quoted value
+        | (?P<quote>['"]) (?:\\.|(?P=quote){{2}}|(?!(?P=quote)|\\).)+ (?P=quote)
+        | (?!['"]) (?:\\.|[^\s'"\\]|['"]+(?=\w))+
+    )""",
+    re.IGNORECASE | re.VERBOSE,
+)
+_SECRET_SHAPE: Final = re.compile(
+    r"""(?P<lead>://[^:/\s]*:) \S+ (?=@)
+    | (?P<user>https?://) [^:/@\s]+ (?=@)
+    | (?P<hook>https://(?:hooks\.[\w.]+|[\w.-]+/(?:api/)?webhook\w*)/) [^\s'"]+
+    | -----BEGIN[ A-Z]*PRIVATE[ ]KEY----- [\s\S]*? (?:-----END[ A-Z]*-----|\Z)
+    | \b (?:eyJ[\w-]{8,}\.|gh[pousr]_|github_pat_|glpat-|xox[abp]-|[sr]k_live_|hvs\.|AKIA) [\w.-]{12,}
+    | SCRAM-SHA-256\$[\w:$=+/]+ | \bmd5[0-9a-f]{32}\b""",
+    re.VERBOSE,
+)
+_FILE_KEY: Final = re.compile(r"(?:ssl|tls)\w*key$", re.IGNORECASE)
+_LOGGED_SECRET: Final = re.compile(r"://|(?i:password[= ]|secret\w*=|token=)")
+
+
+def redacted(text: str, secrets: Iterable[str] = ()) -> str:
+    """Return a configuration file or a value without the given secrets and without those that can be recognised."""
+    redactor = _Redactor(secrets)
+    if text.startswith("{"):
+        with contextlib.suppress(ValueError):
+            return json.dumps(redactor.value(json.loads(text)), indent=2) + "\n"
+    return redactor.text(text)
+
+
+def redacted_value(value: Any, key: str = "") -> Any:
+    """Return a JSON value with the same structure and without secrets. key: the name under which it stands."""
+    return _Redactor().value(value, key)
+
+
+def secrets_in(value: object, key: str = "") -> list[str]:
+    """Return what ``redacted_value`` would hide."""
+    redactor = _Redactor()
+    redactor.value(value, key)
+    return [secret for secret in redactor.found if secret != HIDDEN]
+
+
+def redacted_command(arguments: Iterable[str]) -> str:
+    """Return a command line that can be printed and stored."""
+    return shlex.join(redacted_value(list(arguments)))
+
+
+def redacted_log(text: str, secrets: Iterable[str]) -> str:
+    """Return log lines without secrets. A secret that is an ordinary word is hidden only where it is named as one."""
+    text = without(text, (one for one in secrets if not re.fullmatch(r"[a-z]{,11}|.{,5}", one)))
+    redactor = _Redactor()
+    return "".join(
+        redactor.text(line) if _LOGGED_SECRET.search(line) else line for line in text.splitlines(True)
+    )
+
+
+def without(text: str, secrets: Iterable[str]) -> str:
+    """Return a text without these secrets. A short one is hidden only as a whole word."""
+    for secret in sorted(filter(None, secrets), key=len, reverse=True):
+        forms = "|".join(map(re.escape, (quote(secret, safe="", errors="replace"), secret)))
+        is_short = len(secret) < _SHORT_SECRET_CHARS
+        text = re.sub(rf"(?<!\w)(?:{forms})(?!\w)" if is_short else forms, HIDDEN, text)
+    return text
+
+
+class _Redactor:
+    """Hides known and recognised secrets. found: those that it has recognised."""
+
+    def __init__(self, known: Iterable[str] = ()) -> None:
+        self._known = list(known)
+        self.found: list[str] = []
+
+    def value(self, value: object, key: str = "") -> object:
+        if isinstance(value, Mapping):
+            return {name: self.value(item, str(name)) for name, item in value.items()}
+        if isinstance(value, list | tuple):  # among arguments, an option names the next one
+            names = [one if isinstance(one, str) and re.fullmatch(r"--[\w-]+", one) else key for one in value]
+            return [self.value(item, name) for name, item in zip([key, *names], value, strict=False)]
+        is_named = _SECRET_KEY.search(key) and not _FILE_KEY.search(key) and not key.startswith("--no-")
+        if value and value is not True and is_named and (key != "auth" or ":" in str(value)):
+            self.found.append(str(value))
+            return HIDDEN
+        return self.text(value) if isinstance(value, str) else value
+
+    def text(self, text: str) -> str:
+        # A short secret such as "password" can be part of a setting's name, so it is hidden last.
+        text = without(text, (secret for secret in self._known if len(secret) >= _SHORT_SECRET_CHARS))
+        return without(_SECRET_VALUE.sub(self._named, _SECRET_SHAPE.sub(self._shaped, text)), self._known)
+
+    def _named(self, match: re.Match[str]) -> str:
+        mark = match["nested"] or match["quote"] or ""
+        self.found.append(match[0].removeprefix(match["lead"] + mark).removesuffix(mark))
+        return f"{match['lead']}{mark}{HIDDEN}{mark}"
+
+    def _shaped(self, match: re.Match[str]) -> str:
+        lead = match["lead"] or match["user"] or match["hook"] or ""
+        self.found.append(match[0].removeprefix(lead))
+        return lead + HIDDEN
