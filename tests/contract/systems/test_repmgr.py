@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -13,7 +15,11 @@ from skips import needs
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
+from outlast.plugins.postgres.assessed import read_subject
+from outlast.plugins.postgres.servers.server import quote
+from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.cluster import RepmgrCluster
+from outlast.plugins.repmgr.member import DAEMON_LOG
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, needs("repmgr")]
@@ -78,3 +84,34 @@ def test_fencing_ends_the_split_brain_but_not_the_loss_of_asynchronous_writes() 
     run = drill("primary-partition", "sync=off", "repmgr.child_nodes_disconnect_command=fence")
     assert (run["two_writers_s"], run["replicas_equal"]) == (0, True)
     assert run["acked_lost"] > 0
+
+
+@pytest.mark.slow
+def test_the_printed_fence_stops_a_primary_that_lost_its_standby(tmp_path: Path) -> None:
+    odd, key = "it's 100%p \\ $HOME; data", "repmgr.child_nodes_disconnect_command"
+    file = tmp_path / "repmgr.conf"
+    file.write_text(
+        f"node_id=1\nnode_name=a\nconninfo='host=127.0.0.1'\npg_bindir='{settings.find(None).bin_dir}'\n"
+        f"data_directory={quote(f'{settings.HOME}/{odd}')}\n"
+    )
+    (change,) = asyncio.run(read_subject([str(file)])).changes({key: "fence"})
+
+    async def apply_and_stop_the_standby(cluster: RepmgrCluster) -> None:
+        primary = cluster.member("pg-node-1")
+        folder = primary.server.host.folder
+        (folder / odd).symlink_to("data")
+        with (folder / settings.CONF).open("a") as conf:
+            conf.write(change.steps[0].partition(", set: ")[2] + "\n")
+        await primary.server.host.signal(signal.SIGHUP, pids=await primary.daemon_pids())
+        await asyncio.sleep(3)  # longer than the fence's timeout
+        assert await primary.server.pids()
+        await cluster.member("pg-node-2").stop()
+        async with asyncio.timeout(30):
+            while '_command" successfully executed' not in (folder / DAEMON_LOG).read_text():  # noqa: ASYNC110
+                await asyncio.sleep(0.2)
+        assert not (folder / "data/postmaster.pid").exists()
+
+    with lab_up(tmp_path, "repmgr", load_cluster("repmgr", ["nodes=2", "profile=fast", "sync=off"])) as name:
+        cluster = lookup.attach(name)
+        assert isinstance(cluster, RepmgrCluster)
+        asyncio.run(apply_and_stop_the_standby(cluster))

@@ -13,7 +13,10 @@ from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
 from outlast.plugins.postgres.editing.yaml_text import with_values
 
-RECREATE: Final = "Recreate each database container, standbys first: docker compose up -d SERVICE"
+RECREATE: Final = (
+    "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "
+    "stops writes and can cause a failover, so switch over before that: docker compose up -d SERVICE"
+)
 
 
 class ComposeEditor(ConfigEditor):

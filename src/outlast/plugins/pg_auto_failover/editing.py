@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from outlast.plugins.pg_auto_failover import settings
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
 
 
@@ -28,8 +29,15 @@ class AutoctlEditor(ConfigEditor):
         ]:
             steps.append(f"On the monitor, run {' '.join(commands)} SELECT pg_reload_conf();")
         if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
-            steps.append(f"On every node, run {' '.join(commands)} pg_autoctl reload")
-        return steps
+            # An isolated primary must give up before the monitor replaces it, also between these two steps.
+            old_s, new_s = (
+                settings.pace(spec)["network_partition_timeout"] for spec in (change.before, change.after)
+            )
+            steps.insert(
+                0 if new_s < old_s else len(steps),
+                f"On every node, run {' '.join(commands)} pg_autoctl reload",
+            )
+        return list(map(untested, steps))
 
 
 def _sync_steps(change: SettingsChange) -> list[str]:

@@ -6,8 +6,19 @@ from collections.abc import Iterator, Sequence
 
 from outlast.config.importers.base import Source
 from outlast.plugins.pgpool.settings import LEASE
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.conf_text import with_assignments
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, conf_value
+
+
+def _activation(change: SettingsChange) -> str:
+    """Return the step that applies the settings: a reload if that is enough, because it keeps the sessions."""
+    names = change.named("pgpool").keys() - {LEASE}
+    if all(name.startswith(("health_check_", "sr_check_", "auto_failback")) for name in names):
+        return untested("On every instance, run: pgpool reload")
+    return untested(
+        "Restart one Pgpool-II instance at a time, the watchdog leader last. Each restart disconnects its clients."
+    )
 
 
 class PgpoolEditor(ConfigEditor):
@@ -22,18 +33,20 @@ class PgpoolEditor(ConfigEditor):
             yield with_assignments(sources, change.named("pgpool"), origins)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """A reload does not apply every setting."""
-        return ["Make this change on every Pgpool-II instance, and restart each one."]
+        """Reload or restart each instance."""
+        return ["Make this change on every Pgpool-II instance.", _activation(change)]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Name the lines. The lease is Outlast's own, and no setting of Pgpool-II."""
         settings = change.named("pgpool")
         lease_s = settings.pop(LEASE, None)
         lines = ", ".join(f"{name} = {conf_value(value)}" for name, value in settings.items())
-        steps = [f"In every pgpool.conf, set {lines}, and restart Pgpool-II."] if lines else []
+        steps = [f"In every pgpool.conf, set {lines}.", _activation(change)] if lines else []
         if lease_s:
             steps.append(
-                f"On each server, run an agent that stops the primary after {lease_s} s without contact with "
-                "Pgpool-II. Make your failover_command wait longer than that before it promotes a standby."
+                untested(
+                    f"On each server, run an agent that stops the primary after {lease_s} s without contact with "
+                    "Pgpool-II. Make your failover_command wait longer than that before it promotes a standby."
+                )
             )
         return steps

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 
 from pydantic import JsonValue
 
 from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
 from outlast.plugins.compose.editing import RECREATE, with_variables
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.conf_text import with_assignments
 from outlast.plugins.postgres.editing.editor import (
     ConfigEditor,
@@ -17,18 +20,69 @@ from outlast.plugins.postgres.editing.editor import (
     Texts,
     conf_value,
 )
+from outlast.plugins.postgres.importers.conf_file import read_conf
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.this_machine import ThisMachine
+from outlast.plugins.postgres.servers.server import quote
+from outlast.plugins.repmgr._fence import fence_command
 from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
+from outlast.plugins.repmgr.importer import RepmgrImporter
 
 _FENCE: Final = "child_nodes_disconnect_command"
-_RESTART: Final = "restart repmgrd: systemctl restart repmgrd"
+_RESTART: Final = untested(
+    "While the primary is up, restart repmgrd on one node at a time. Check first that PostgreSQL does not run inside "
+    "repmgrd's service, or it stops too: systemctl restart repmgrd"
+)
+# repmgrd connects to other nodes with the conninfo in the table repmgr.nodes, not with the one in their files.
+_REGISTER: Final = untested(
+    "Store the new conninfo: run repmgr primary register --force on the primary, repmgr standby register --force on "
+    "each standby, and repmgr witness register --force -h PRIMARY on a witness."
+)
+_PATHS: Final = {
+    "pg_bindir": "the absolute path of the directory that contains pg_ctl",
+    "data_directory": "the absolute path of the data directory",
+}
 
 
 def _settings(change: SettingsChange) -> dict[str, JsonValue]:
-    """Return the lines of repmgr.conf. The key conninfo holds only options that go into the user's own string."""
-    settings = {name: value for name, value in change.named("repmgr").items() if name != "conninfo"}
-    if settings.get(_FENCE) == "fence":  # a cluster file's word for this command
-        settings[_FENCE] = "pg_ctl stop -m immediate -D DATA_DIRECTORY"
-    return settings
+    """Return the lines that are the same in every repmgr.conf, which conninfo and the built-in fence are not."""
+    stated = change.named("repmgr").items()
+    return {
+        name: value for name, value in stated if name != "conninfo" and (name, value) != (_FENCE, "fence")
+    }
+
+
+def _stated_paths(change: SettingsChange) -> dict[str, dict[str, str]]:
+    """Return the absolute pg_bindir and data_directory that each of the user's repmgr.conf files states."""
+    paths = {}
+    with change.snapshot.active():
+        for file in list(change.snapshot.names.values()):
+            with suppress(ConfigError):  # a script or a Compose file can contain such lines too
+                if RepmgrImporter().fits(source := Source.read(file)):
+                    lines = read_conf(source, Draft(ThisMachine())).values()
+                    paths[file] = {
+                        one.name: one.value
+                        for one in lines
+                        if one.name in _PATHS and one.value.startswith("/")
+                    }
+    return paths
+
+
+def _fence_steps(change: SettingsChange) -> Iterator[str]:
+    stated = _stated_paths(change)
+    files = stated or {"the repmgr.conf of every node": {}}
+    for file, paths in files.items():
+        command = fence_command(*(paths.get(name, name.upper()) for name in _PATHS))
+        step = f"In {file}, set: {_FENCE}={quote(command)}"
+        yield step if len(paths) == len(_PATHS) else untested(step)
+    for name, meaning in _PATHS.items():
+        if any(name not in paths for paths in files.values()):
+            yield f"Replace {name.upper()} with {meaning}."
+    if 0 < len(stated) < len(change.before.nodes):
+        yield "Do the same on the other nodes, each with its own paths."
+    yield untested(
+        "Make sure that no service manager or container runtime restarts PostgreSQL after the fence stops it."
+    )
 
 
 class RepmgrEditor(ConfigEditor):
@@ -44,19 +98,27 @@ class RepmgrEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Restart the daemon."""
-        return [f"Make this change on every node, and {_RESTART}"]
+        return ["Make this change on every node.", _RESTART]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Name the lines."""
         lines = [f"{name}={conf_value(value)}" for name, value in _settings(change).items()]
         if options := change.named("repmgr").get("conninfo"):
             lines.append(f"{options} in conninfo")
-        steps = [f"In the repmgr.conf of every node, set {', '.join(lines)}, and {_RESTART}"] if lines else []
+        steps = [f"In the repmgr.conf of every node, set {', '.join(lines)}."] if lines else []
+        if change.named("repmgr").get(_FENCE) == "fence":
+            steps += _fence_steps(change)
+        if options:
+            steps.append(_REGISTER)
+        if steps:
+            steps.append(_RESTART)
         for path, value in change.below("nodes").items():
             if path[1:] == ("priority",):
                 name = change.after.nodes[int(path[0])].name
                 steps.append(
-                    f"In the repmgr.conf of {name}, set priority={value}. Then run: repmgr standby register --force"
+                    untested(
+                        f"In the repmgr.conf of {name}, set priority={value}. Then run: repmgr standby register --force"
+                    )
                 )
         return steps
 
@@ -76,4 +138,4 @@ class BitnamiRepmgrEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Create the containers again."""
-        return [RECREATE]
+        return [untested(RECREATE)]

@@ -21,6 +21,7 @@ from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, ins
 from outlast.plugins.postgres.builds.packages import postgres_package_hint
 from outlast.plugins.postgres.servers import settings as servers
 from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
+from outlast.plugins.repmgr._fence import fence_command
 from outlast.plugins.repmgr.section import REPMGR
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.plugins.streaming.settings import eligible
@@ -199,10 +200,9 @@ def rejoin_delay_s(spec: ClusterSpec) -> int:
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
     values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **REPMGR.of(spec)}
     if values["child_nodes_disconnect_command"] == "fence":
-        values["child_nodes_disconnect_command"] = (
-            f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "
-            f"stop -D {HOME}/data -m immediate && touch {HOME}/{FENCED}"
-        )
+        command = fence_command(str(find(spec.version, postgres_origin(spec)).bin_dir), f"{HOME}/data")
+        # The mark only tells the simulated operator that there is a node to rejoin.
+        values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
         name: servers.text(value)
         for name, value in values.items()

@@ -266,8 +266,8 @@ async def test_pg_auto_failover_gets_its_votes_before_the_number() -> None:
     subject = await read_subject(["postgresql.conf"], system="pg_auto_failover", settings=["sync=off"])
     (change,) = subject.changes({"sync": "strict"})
     assert change.steps[2:] == (
-        "pg_autoctl set node replication-quorum --name pg-node-3 true",
-        "pg_autoctl set formation number-sync-standbys 1",
+        "(untested) pg_autoctl set node replication-quorum --name pg-node-3 true",
+        "(untested) pg_autoctl set formation number-sync-standbys 1",
         "When you assess the changed cluster, omit --set sync=off.",
     )
 
@@ -283,6 +283,34 @@ async def test_a_word_that_only_a_cluster_file_knows_is_not_put_into_the_users_f
     fence = {"repmgr.child_nodes_disconnect_command": "fence", "repmgr.child_nodes_disconnect_timeout": 5}
     edited, rest = await changes({"repmgr.conf": REPMGR}, fence)
     assert applied(edited) == REPMGR + "child_nodes_disconnect_timeout=5\n"
-    assert "child_nodes_disconnect_command='pg_ctl stop" in rest.steps[0]
+    assert "='PG_BINDIR/pg_ctl stop" in rest.steps[0] and "Replace PG_BINDIR" in rest.steps[1]
     (lease,) = await changes({"pgpool.conf": "backend_hostname0 = 'a'\n"}, {f"pgpool.{LEASE}": 5})
     assert not lease.diff and "run an agent" in lease.steps[0] and LEASE not in repr(lease)
+
+
+async def test_each_node_is_fenced_with_its_own_paths() -> None:
+    Path("paths.conf").write_text("pg_bindir='/opt/pg/bin/'\n")
+    for node in "12":
+        own = f"include 'paths.conf'\ndata_directory='/srv/pg {node}'\n"
+        Path(f"{node}.conf").write_text(REPMGR.replace("1", node) + own)
+    subject = await read_subject(["1.conf", "2.conf"])
+    (change,) = subject.changes({"repmgr.child_nodes_disconnect_command": "fence"})
+    assert change.steps[:2] == tuple(
+        f"In {node}.conf, set: child_nodes_disconnect_command="
+        f"'/opt/pg/bin/pg_ctl stop -m immediate -D ''/srv/pg {node}'''"
+        for node in "12"
+    )
+
+
+async def test_a_new_conninfo_is_registered() -> None:
+    (change,) = await changes({"repmgr.conf": REPMGR}, {"repmgr.conninfo": "connect_timeout=2"})
+    assert "repmgr primary register --force" in change.steps[1]
+    assert "restart repmgrd" in change.steps[2]
+
+
+@pytest.mark.parametrize(
+    ("name", "restarts"), [("health_check_period", False), ("wd_heartbeat_deadtime", True)]
+)
+async def test_pgpool_is_restarted_only_if_a_reload_is_not_enough(name: str, restarts: bool) -> None:
+    (change,) = await changes({"pgpool.conf": "backend_hostname0 = 'a'\n"}, {f"pgpool.{name}": 7})
+    assert ("disconnects" in change.steps[-1], "reload" in change.steps[-1]) == (restarts, not restarts)
