@@ -69,11 +69,13 @@ class Suggestion:
         advice: What to change, as an instruction.
         cost: What the change costs, or "" if that is not known.
         command: Repeats the run with the change, or "" if the advice is not a setting of the cluster.
+        risk: How the change can lose data or cause downtime, or "" if no risk is known.
     """
 
     advice: str
     cost: str = ""
     command: str = ""
+    risk: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -341,7 +343,10 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
         explanation = _explanation(run, checks)
         suggestions = tuple(
             replace(
-                one, advice=_once(one.advice, printed, "suggestion"), cost=_once(one.cost, printed, "cost")
+                one,
+                advice=_once(one.advice, printed, "suggestion"),
+                cost=_once(one.cost, printed, "cost"),
+                risk=_once(one.risk, printed, "risk"),
             )
             for one in explanation.suggestions
         )
@@ -370,14 +375,14 @@ def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
 
 def _suggestions(run: RunReport, cause: Cause) -> tuple[Suggestion, ...]:
     if cause.change is None:
-        return (Suggestion(cause.remedy),) if cause.remedy else ()
+        return (Suggestion(cause.remedy, risk=cause.risk or ""),) if cause.remedy else ()
     settings = [_assignment(key, value) for key, value in cause.change.settings.items()]
     advice = f"Set {joined(settings)}."
     if cause.remedy:
         unstated = [setting for setting in settings if not _states(cause.remedy, setting)]
         also = "" if unstated == settings else "also "
         advice = cause.remedy + (f" For this cluster, {also}set {joined(unstated)}." if unstated else "")
-    return (Suggestion(advice, cause.change.cost, _rerun(run.replay, settings)),)
+    return (Suggestion(advice, cause.change.cost, _rerun(run.replay, settings), cause.risk or ""),)
 
 
 def _states(advice: str, setting: str) -> bool:

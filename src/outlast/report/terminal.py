@@ -179,6 +179,7 @@ def _explanations(out: Lines, summary: RunSummary) -> None:
         out.field("Cause", explanation.cause)
         for suggestion in explanation.suggestions[:1]:
             out.field("Suggestion", suggestion.advice)
+            out.field("Risk", suggestion.risk)
             out.field("Cost", suggestion.cost)
             out.command("Try it", suggestion.command)
 

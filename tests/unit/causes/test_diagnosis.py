@@ -63,6 +63,7 @@ def test_the_one_decisive_line_is_quoted_and_its_echoes_are_not() -> None:
     assert [line.text for line in cause.lines] == [PANIC, RESTART]
     assert "the same node came back" in cause.sentence
     assert "primary_start_timeout" in str(cause.remedy)
+    assert "loses commits" in str(cause.to_document()["risk"])
 
 
 @pytest.mark.parametrize(

@@ -32,6 +32,7 @@ def test_keys_are_written_in_the_order_asked_for():
         "permanent",
         "change",
         "step",
+        "risk",
         "name",
     ]
     assert (document["label"], document["name"]) == ("fail", "other")

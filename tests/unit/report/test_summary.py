@@ -169,3 +169,12 @@ def test_the_terminal_labels_the_cost() -> None:
     with console.capture() as captured:
         print_verdict(console, run_of("x", "fail", loss(3, cause=ASYNC)))
     assert ["Cost", "Commits", "wait."] in [line.split() for line in captured.get().splitlines()]
+
+
+@pytest.mark.parametrize("change", [None, ASYNC.change])
+def test_the_short_summary_prints_the_risk_below_the_advice(change: SettingChange | None) -> None:
+    cause = Cause("a", "Why.", remedy="Use sync=on.", change=change, risk="Writes stop.")
+    console = Console(width=80, force_terminal=False)
+    with console.capture() as captured:
+        print_verdict(console, run_of("x", "fail", loss(3, cause=cause)))
+    assert "Suggestion Use sync=on. Risk Writes stop." in " ".join(captured.get().split())

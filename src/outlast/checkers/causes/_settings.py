@@ -32,7 +32,26 @@ def remedy_text(
     """
     if remedy is None or isinstance(remedy, str):
         return remedy
-    texts, caveat = [], ""
+    pieces, caveat = _applicable(remedy, settings, is_complete=is_complete)
+    return " ".join(advice.text for advice in pieces) + caveat or None
+
+
+def risk_text(
+    remedy: str | Sequence[_Advice] | None, settings: Mapping[str, str], *, is_complete: bool
+) -> str | None:
+    """Return the risks of the advice that ``remedy_text`` gives, or None."""
+    if remedy is None or isinstance(remedy, str):
+        return None
+    pieces, _ = _applicable(remedy, settings, is_complete=is_complete)
+    return (
+        " ".join(dict.fromkeys(advice.risk for advice in pieces if advice.risk not in ("", "none"))) or None
+    )
+
+
+def _applicable(
+    remedy: Sequence[_Advice], settings: Mapping[str, str], *, is_complete: bool
+) -> tuple[list[_Advice], str]:
+    pieces, caveat = [], ""
     for advice in remedy:
         values = {key: value_of(key, settings) for key in (*advice.settings, *advice.unless)}
         unknown = [key for key, value in values.items() if value is None and not is_complete]
@@ -42,11 +61,11 @@ def remedy_text(
             for key, pattern in conditions.items()
         )
         if applies and not (unknown and caveat):
-            texts.append(advice.text)
+            pieces.append(advice)
             if unknown:
                 names = joined([key.partition("|")[0] for key in unknown])
                 caveat = f" Outlast could not read {names}, so check whether this is already configured."
-    return " ".join(texts) + caveat or None
+    return pieces, caveat
 
 
 def timer_s(formula: str, settings: Mapping[str, str]) -> float:

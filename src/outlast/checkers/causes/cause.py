@@ -48,6 +48,7 @@ class Cause(Documented):
         change: The remedy as settings of this run's cluster, None if it has no such form. No run has verified it.
         step: Without a rule, the step at which the failover stopped or that took longest, which the sentence then
             describes: ``detection``, ``election``, ``promotion``, ``routing``, ``none`` if none began, or ``unknown``.
+        risk: How following the remedy can lose data or cause downtime, None if no risk is known.
     """
 
     rule: str | None = None
@@ -57,9 +58,10 @@ class Cause(Documented):
     permanent: bool = False
     change: SettingChange | None = None
     step: str | None = None
+    risk: str | None = None
 
     def text_lines(self) -> list[str]:
-        """Return the sentence, the log lines and the remedy as lines of plain text."""
+        """Return the sentence, the log lines, the remedy and its risk as lines of plain text."""
         if self.step:
             heading = f"{NOT_IDENTIFIED}. {self.sentence}" + (
                 " The first notable log lines:" if self.lines else ""
@@ -69,4 +71,5 @@ class Cause(Documented):
         else:
             heading = f"cause: {self.sentence}"
         remedy = [f"suggestion: {self.remedy}"] if self.remedy else []
-        return [heading, *(f"  {line}" for line in self.lines), *remedy]
+        risk = [f"risk: {self.risk}"] if self.risk else []
+        return [heading, *(f"  {line}" for line in self.lines), *remedy, *risk]

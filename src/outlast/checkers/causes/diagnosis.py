@@ -12,7 +12,7 @@ import numpy as np
 
 from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes._settings import remedy_text, timer_s, value_of
+from outlast.checkers.causes._settings import remedy_text, risk_text, timer_s, value_of
 from outlast.checkers.causes._steps import failover_progress
 from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause, QuotedLine
 from outlast.checkers.causes.rules import CauseRule, LinePattern
@@ -125,7 +125,8 @@ class Diagnostician:
             return None
         wait_s = max(timer_s(rule.timer, self.settings), search.waited_s(rule))
         is_by_timer = wait_s > 0 and wait_s >= _allowed_wait_s(finding, search.symptom, history)
-        return replace(cause, permanent=cause.permanent or is_by_timer)
+        risk = risk_text(rule.remedy, self.settings, is_complete=self.knows_settings)
+        return replace(cause, permanent=cause.permanent or is_by_timer, risk=risk)
 
     def _applies(self, rule: CauseRule, symptom: Symptom) -> bool:
         return (

@@ -66,13 +66,17 @@ class LinePattern:
 
 @dataclass(frozen=True, slots=True)
 class _Advice:
-    """One piece of a remedy. It is given if all patterns of ``settings`` match and none of ``unless`` does."""
+    """One piece of a remedy. It is given if all patterns of ``settings`` match and none of ``unless`` does.
+
+    ``risk`` is how following it can lose data or cause downtime, or ``none``.
+    """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
 
     text: str
     settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
     unless: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
+    risk: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -123,6 +123,10 @@ async def tune(system: str, options: TuneOptions) -> int:
             say("Recommended settings:")
             for name, value in _values(best.timing, clusters[best.timing]).items():
                 say(f"  {name} = {value}")
+            say(
+                "Risk: a disturbance beyond what these settings tolerate can cause a failover, which can lose commits "
+                "with asynchronous replication."
+            )
     return EXIT_CODES["pass" if best else "fail"]
 
 

@@ -211,7 +211,7 @@ def _sighting(kind: FindingKind, check: Document, report: Document, experiment: 
         _summary(kind, check, report, experiment),
         sentence,
         tuple(filter(None, [cause.get("rule"), *losses])),
-        cause.get("remedy") or "",
+        " Risk: ".join(filter(None, [cause.get("remedy"), cause.get("risk")])),
         timeline_of(report, check),
     )
 

@@ -190,7 +190,8 @@ class NetnsLab(AgentLab[NetnsHost]):
             raise UnavailableError(
                 f"the kernel does not allow this user to create namespaces: {said.removeprefix('refused: ')}",
                 hint="run as root, or allow user namespaces with sysctl -w kernel.unprivileged_userns_clone=1 "
-                "(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu)",
+                "(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu); "
+                "either setting relaxes a restriction for every user of this machine",
             )
         log = self.folder / "init.log"
         init_log = log.read_text(errors="replace") if log.exists() else ""

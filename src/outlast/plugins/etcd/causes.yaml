@@ -12,7 +12,11 @@ rules:
     cause: The etcd database reached its storage quota, so etcd rejected writes.
     when:
       - {log: client, at: second-half, match: 'database space exceeded'}
-    remedy: Compact and defragment the database, or raise quota-backend-bytes; then disarm the alarm.
+    remedy:
+      - text: Compact and defragment the database, or raise quota-backend-bytes; then disarm the alarm.
+        risk: >-
+          Compaction discards old revisions. A member is unavailable during its defragmentation or restart, so do one at
+          a time.
     permanent: true
 
   - id: acknowledged-before-sync
@@ -23,6 +27,7 @@ rules:
       - {log: fault, at: until-end, match: '^power_loss'}
     remedy:
       - text: Upgrade to etcd 3.4.21, 3.5.5 or later. Older releases have this bug in single-member clusters.
+        risk: A single member is unavailable during its upgrade. Take a snapshot first.
         settings: {count.nodes: '1', version.etcd: '\D*3\.([0-3]\.\d+|4\.(1?\d|20)|5\.[0-4])\b.*'}
     permanent: true
 

@@ -6,7 +6,8 @@ changes:
   lag-limit: [maximum_lag_on_failover]
   demoted-on-dcs-loss: [failsafe_mode]
   no-synchronous-candidate: [sync_standbys]
-  rewind-failed: [remove_data_directory_on_rewind_failure]
+  rewind-failed: [wal_keep_size]
+  synchronous-standby-wait: [wal_sender_timeout]
   timeline-forked: [use_pg_rewind, wal_log_hints]
   member-slot-dropped: [member_slots_ttl]
   wal-removed: [use_slots, wal_keep_size]
@@ -39,8 +40,15 @@ rules:
       - {log: patroni, node: subject, match: 'Crash recovery finished with code|failed to start postgres'}
       - {log: patroni, node: subject, match: 'PostgreSQL is still starting up'}
       - {log: postgresql, node: subject, at: second-half, match: 'database system is ready to accept connections'}
-    remedy: &fail-over-at-once
-      - text: Set patroni.primary_start_timeout to 0, so that Patroni fails over as soon as PostgreSQL stops.
+    remedy: &free-space
+      - text: Add disk space, find out what filled the disk, and alert on low space. Never delete files from pg_wal.
+        risk: none
+      - &fail-over-at-once
+        text: >-
+          If a restart takes too long, set patroni.primary_start_timeout to 0 to fail over as soon as PostgreSQL stops.
+        risk: >-
+          Every crash then causes a failover. With asynchronous replication, that loses commits that a restart would
+          have kept.
         unless: {patroni.primary_start_timeout: '0', count.nodes: '1'}
     permanent: true
 
@@ -52,7 +60,7 @@ rules:
     quote:
       - {log: patroni, node: subject, match: 'removed leader key after trying and failing to start postgres'}
       - {log: patroni, node: other, match: 'promoted self to leader'}
-    remedy: *fail-over-at-once
+    remedy: *free-space
     permanent: true
 
   - id: watchdog-reset
@@ -65,9 +73,13 @@ rules:
       - {log: patroni, node: other, at: second-half, match: 'exceeds maximum replication lag'}
     quote: &held-up
       - {log: patroni, node: subject, at: until-end, match: 'Request to server \S+ failed|Error communicating with DCS'}
-    remedy: &keepalive >-
-      If Patroni was waiting for the DCS, raise patroni.ttl or lower patroni.retry_timeout, so that it can demote the
-      primary before the watchdog expires.
+    remedy: &keepalive
+      - text: >-
+          If Patroni was waiting for the DCS, raise patroni.ttl or lower patroni.retry_timeout, so that it can demote
+          the primary before the watchdog expires.
+        risk: >-
+          A higher ttl makes every failover slower. With a lower retry_timeout, a shorter DCS outage demotes the
+          primary.
 
   - id: watchdog-reset
     explains: [outage]
@@ -87,14 +99,20 @@ rules:
       - {log: patroni, node: other, at: second-half, match: 'My wal position exceeds maximum replication lag'}
     quote: &not-healthiest
       - {log: patroni, node: other, match: 'not the healthiest node'}
-    remedy: Raise patroni.maximum_lag_on_failover. With asynchronous replication, a failover can then lose more data.
+    remedy:
+      - text: Find out why the standbys lag. Raise patroni.maximum_lag_on_failover only if that lag is normal.
+        risk: With asynchronous replication, a higher limit lets a failover lose more data.
 
   - id: dcs-quota-exceeded
     explains: [outage, no-failover, node-behind]
     cause: etcd reached its storage quota and rejected writes, so no node could acquire or renew the leader key.
     when:
       - {log: patroni, at: until-end, match: 'database space exceeded'}
-    remedy: Compact and defragment etcd, or raise etcd.quota-backend-bytes; then disarm the NOSPACE alarm.
+    remedy:
+      - text: Compact and defragment etcd, or raise etcd.quota-backend-bytes; then disarm the NOSPACE alarm.
+        risk: >-
+          Compaction discards old revisions. A member is unavailable during its defragmentation or restart, so do one at
+          a time.
     permanent: true
 
   - id: failsafe-call-failed
@@ -107,9 +125,11 @@ rules:
       - &demotion {log: patroni, node: subject, at: start, match: &demoted 'demot(ing|ed) self because (DCS is not accessible|failed to update leader lock)'}
     quote: &dcs-error
       - {log: patroni, node: subject, match: 'Error communicating with DCS|failed to update leader lock'}
-    remedy: >-
-      failsafe_mode requires a response from every member. Remove members that are down, and raise
-      patroni.retry_timeout.
+    remedy:
+      - text: >-
+          failsafe_mode requires a response from every member. Bring back members that are down. If they were only slow,
+          raise patroni.ttl and patroni.retry_timeout.
+        risk: &slower-failover A real failure then causes a longer outage.
 
   - id: demoted-on-dcs-loss
     explains: [outage]
@@ -122,6 +142,7 @@ rules:
       - text: >-
           Set patroni.failsafe_mode to true, so that the primary keeps running as long as it can reach all other
           members.
+        risk: The primary still demotes itself if any member is unreachable during a DCS outage.
         unless: {patroni.failsafe_mode: 'on'}
 
   - id: demoted-on-dcs-loss
@@ -141,8 +162,10 @@ rules:
       - {log: fault, node: dcs, lasting: true, timer: true, match: '.'}
     remedy:
       - text: Run three or five DCS members.
+        risk: Adding a member changes the quorum and can stop the DCS. Add one at a time, as a learner in etcd.
         unless: {count.dcs: '[3-9]|\d\d+'}
       - text: Make sure that no single failure can take out a majority of the DCS members.
+        risk: none
 
   - id: switchover-without-quorum
     explains: [outage]
@@ -155,7 +178,9 @@ rules:
       - {log: patroni, node: subject, at: start, match: 'switchover: demoting myself'}
       - {log: patroni, node: other, at: second-half, lasting: true, match: 'Request failed to '}
       - {log: patroni, node: other, at: second-half, match: 'following a different leader because i am not the healthiest node'}
-    remedy: Before a switchover, check that every standby is up and can reach the REST API of the others.
+    remedy:
+      - text: Before a switchover, check that every standby is up and can reach the REST API of the others.
+        risk: none
     permanent: true
 
   - id: no-synchronous-candidate
@@ -172,6 +197,7 @@ rules:
       - {log: patroni, node: other, match: 'is still alive|is ahead of my wal position|My timeline \d+ is behind|Watchdog device'}
     remedy:
       - text: Raise patroni.synchronous_node_count, so that a second standby is eligible for promotion.
+        risk: &more-standbys Writes stall whenever fewer standbys respond than commits wait for.
         settings: {patroni.synchronous_node_count: '1'}
         unless: {count.nodes: '[12]'}
 
@@ -195,7 +221,9 @@ rules:
       - {log: postgresql, node: subject, at: until-end, match: 'PANIC: '}
       - {log: postgresql, node: subject, at: until-end, match: 'forked off current database system timeline'}
       - {log: patroni, node: subject, at: until-end, match: 'Failed to rewind from healthy primary'}
-    remedy: Free space on its disk and reseed the node, because a failed pg_rewind leaves its data unusable.
+    remedy:
+      - text: Free space on its disk and reseed the node, because a failed pg_rewind leaves its data unusable.
+        risk: &discards Commits that exist only on this node are lost for good, so copy its data directory first.
     permanent: true
 
   - id: rewind-failed
@@ -207,8 +235,13 @@ rules:
     unless: *repaired
     quote: *diverged
     remedy:
+      - text: Fix the error that pg_rewind reported. If WAL was missing, raise wal_keep_size.
+        risk: &fills-disk Retained WAL can fill the primary's disk.
       - text: >-
-          Set patroni.postgresql.remove_data_directory_on_rewind_failure to true, so that Patroni reseeds the node.
+          As a last resort, set patroni.postgresql.remove_data_directory_on_rewind_failure to true, so that Patroni
+          reseeds the node.
+        risk: >-
+          Patroni then erases the data directory without asking. Commits that exist only on that node are lost for good.
         unless: {patroni.postgresql.remove_data_directory_on_rewind_failure: 'on'}
     permanent: true
 
@@ -221,9 +254,11 @@ rules:
       - {log: patroni, node: other, at: until-end, match: "Trying to drop unknown replication slot '(?P<node>[^']+)'"}
       - {log: patroni, node: other, at: until-end, match: "Dropped replication slot '(?P<node>[^']+)'"}
       - {log: postgresql, node: subject, at: second-half, match: 'requested WAL segment \w+ has already been removed'}
-    remedy: >-
-      Raise patroni.member_slots_ttl (Patroni 4 and later) above the longest time for which a member may be absent.
-      Rebuild this node from a base backup.
+    remedy:
+      - text: >-
+          Raise patroni.member_slots_ttl (Patroni 4 and later) above the longest time for which a member may be absent.
+          Rebuild this node from a base backup.
+        risk: Retained WAL can fill the primary's disk. A rebuild erases the node's data, so check the primary's first.
     permanent: true
 
   - id: stale-primary-took-lock
@@ -250,9 +285,15 @@ rules:
       - &promotion {log: patroni, node: other, match: &promoted 'promoted self to leader by acquiring session lock'}
     remedy:
       - text: >-
-          Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast).
+          Enable the watchdog (watchdog=on in Outlast). Give Patroni a watchdog device that survives a reboot. Then set
+          watchdog.mode to required and restart Patroni on each standby, switch over, and do the same on the old
+          primary.
+        risk: &watchdog >-
+          Do not just reload Patroni: that can demote the primary and leave no node that can be promoted. The switchover
+          interrupts writes.
         unless: {watchdog: 'on'}
       - text: A failover can still lose commits unless synchronous_mode is on too (sync=on).
+        risk: &sync No failover happens if the primary and its synchronous standby both fail.
         unless: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
     permanent: true
 
@@ -267,8 +308,10 @@ rules:
     remedy:
       - text: >-
           Turn on Patroni's synchronous_mode (sync=on in Outlast), so that the old primary cannot acknowledge commits.
+        risk: *sync
         unless: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
       - text: Set synchronous_commit to on, so that commits wait for a standby.
+        risk: Commits are slower, and stall while a required standby is unavailable.
         settings: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
 
@@ -282,7 +325,10 @@ rules:
     when: [*manager-down, *promotion]
     remedy:
       - text: >-
-          Enable the watchdog: set watchdog.mode to required in patroni.yml (watchdog=on in Outlast).
+          Enable the watchdog (watchdog=on in Outlast). Give Patroni a watchdog device that survives a reboot. Then set
+          watchdog.mode to required and restart Patroni on each standby, switch over, and do the same on the old
+          primary.
+        risk: *watchdog
         unless: {watchdog: 'on'}
     permanent: true
 
@@ -296,7 +342,8 @@ rules:
       - {log: patroni, node: other, match: 'not the healthiest node|DCS is not accessible|not allowed to promote'}
       - {log: patroni, node: subject, match: 'acquiring session lock|acquired session lock'}
     remedy: &ttl
-      - text: Lower patroni.ttl. The minimum that Patroni accepts is 20 s.
+      - text: Lower patroni.ttl. It must be at least 20 s, and at least loop_wait + 2 × retry_timeout.
+        risk: A shorter stall then causes a failover, which can lose commits with asynchronous replication.
         unless: {patroni.ttl: '1?\d|20'}
     fallback: true
 
@@ -310,7 +357,10 @@ rules:
     quote: &crash
       - {log: postgresql, node: subject, match: 'PANIC: |was terminated by signal'}
       - {log: patroni, node: subject, match: 'Postgresql is not running'}
-    remedy: *fail-over-at-once
+    remedy: &find-the-crash
+      - text: Find out why PostgreSQL went down.
+        risk: none
+      - *fail-over-at-once
     fallback: true
     timer: patroni.loop_wait
     unless: &host-was-down
@@ -324,7 +374,7 @@ rules:
     when:
       - {log: patroni, node: subject, at: second-half, match: *restarting}
     quote: *crash
-    remedy: *fail-over-at-once
+    remedy: *find-the-crash
     fallback: true
     timer: patroni.loop_wait
     unless: *host-was-down
@@ -354,7 +404,9 @@ rules:
     unless:
       - {log: patroni, node: subject, match: 'Leader key released|removed leader (key|lock)'}
     quote: [*unreachable]
-    remedy: Raise patroni.ttl and patroni.retry_timeout to ride out a short interruption.
+    remedy:
+      - text: Raise patroni.ttl and patroni.retry_timeout to ride out a short interruption.
+        risk: *slower-failover
     fallback: true
 
   - id: watchdog-reset
@@ -369,57 +421,81 @@ remedies:
   asynchronous-replication:
     - text: >-
         Turn on synchronous replication: set Patroni's synchronous_mode to true (sync=on in Outlast).
+      risk: *sync
       unless: {patroni.synchronous_mode|sync: 'on|strict|quorum'}
     - text: To never fall back to asynchronous commits, set synchronous_mode_strict (sync=strict in Outlast).
+      risk: &strict In strict mode, writes stop for as long as no standby is available.
       unless: {patroni.synchronous_mode_strict: 'on', sync: 'strict|quorum'}
     - text: To never fall back to asynchronous commits, set synchronous_mode_strict (sync_strict=on in Outlast).
+      risk: *strict
       settings: {sync: quorum}
       unless: {patroni.synchronous_mode_strict: 'on'}
   synchronous-standby-wait-none-left:
     - text: Make sure that no single failure can stop or cut off all standbys.
+      risk: none
     - text: >-
         synchronous_mode_strict blocks writes until a standby is back. Without it, they would resume on the primary
         alone, and a failover could lose them.
+      risk: none
       settings: {patroni.synchronous_mode_strict: 'on'}
     - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+      risk: &sender-timeout A wal_sender_timeout that is too short disconnects healthy standbys under load.
       unless: {patroni.synchronous_mode_strict: 'on', sync: strict}
   synchronous-standby-wait:
-    - text: >-
-        Let any standby confirm a commit: set Patroni's synchronous_mode to quorum (sync=quorum in Outlast).
-      unless: {patroni.synchronous_mode|sync: quorum, count.nodes: '[12]'}
     - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+      risk: *sender-timeout
+    - text: >-
+        Only if stalls matter more than data loss, set Patroni's synchronous_mode to quorum (sync=quorum in Outlast).
+      risk: >-
+        Patroni's quorum commit can lose committed writes, even with a watchdog (outlast drill quorum-stale-standby).
+      unless: {patroni.synchronous_mode|sync: quorum, count.nodes: '[12]'}
   promoted-standby-lacked-commits:
     - text: >-
         Make commits wait for more standbys: raise Patroni's synchronous_node_count (sync_standbys in Outlast).
+      risk: *more-standbys
       settings: {patroni.synchronous_node_count: '1'}
       unless: {count.nodes: '[12]'}
     - text: Make sure that the old primary is fenced before a standby is promoted.
+      risk: If the fence fails, the failover has to wait for an operator.
   shutdown-waits-for-walsender:
     - text: Lower wal_sender_timeout.
+      risk: *sender-timeout
     - text: Or set patroni.primary_stop_timeout.
+      risk: >-
+        After primary_stop_timeout, Patroni kills PostgreSQL, and a failover can lose commits that did not wait for a
+        standby.
       settings: {patroni.primary_stop_timeout: '0', patroni.synchronous_mode|sync: 'on|strict|quorum'}
   timeline-forked:
-    - text: >-
-        Set either patroni.postgresql.use_pg_rewind or patroni.postgresql.remove_data_directory_on_diverged_timelines to
-        true.
+    - text: Set patroni.postgresql.use_pg_rewind to true.
+      risk: Patroni then rewinds without asking, so you cannot recover lost commits from the old primary.
       unless: {patroni.postgresql.use_pg_rewind: 'on', patroni.postgresql.remove_data_directory_on_diverged_timelines: 'on'}
     - text: Turn on wal_log_hints, which pg_rewind needs.
+      risk: wal_log_hints needs a restart of each server, and increases the WAL volume.
       unless: {postgresql.wal_log_hints: 'on', checksums: 'on'}
     - text: Rewind this node, or rebuild it from a base backup.
+      risk: *discards
   wal-removed:
     - text: Set patroni.postgresql.use_slots to true.
+      risk: *fills-disk
       unless: {patroni.postgresql.use_slots: 'on'}
     - text: Raise wal_keep_size.
+      risk: *fills-disk
     - text: A restore_command on the standbys would let them fetch removed WAL from an archive.
+      risk: none
       unless: {backup: 'on', postgresql.restore_command: '.+'}
     - text: Rebuild this node from a base backup.
+      risk: A rebuild erases the node's data, so check the primary's first.
   proxy-health-check-failed:
     - text: >-
         Raise haproxy.fall or haproxy.timeout_check. The check queries Patroni, so it fails whenever Patroni is down.
+      risk: HAProxy then keeps sending writes to a failed or replaced primary for longer.
   replication-stalled:
     - text: Add a lag limit to the proxy's health check (haproxy.read_check=/replica?lag=1MB).
+      risk: &empty-pool Reads fail if every standby lags, unless they can fall back to the primary.
       settings: {route: 'haproxy|pgbouncer'}
       unless: {haproxy.read_check: '.*lag=.*'}
     - text: Lower the lag limit in haproxy.read_check.
+      risk: *empty-pool
       settings: {route: 'haproxy|pgbouncer', haproxy.read_check: '.*lag=.*'}
     - text: Send reads that must be current to the primary.
+      risk: The primary takes more load.

@@ -78,7 +78,8 @@ class KeeperRemedies(RemedyCatalog):
             lowered = {f"pg_auto_failover.{key}": value for key, value in wanted.items() if value < now[key]}
             cost = (
                 f"A primary that stalls for {detect_ms / 1000:g} s (currently {settings.detection_s(self.spec):g} s) "
-                "is replaced, and it has less time to shut down before the new primary starts."
+                "is replaced, and it has less time to shut down before the new primary starts. With asynchronous "
+                "replication, that risks a split brain and lost commits."
             )
             yield Remedy(lowered, cost)
 
@@ -90,7 +91,10 @@ class KeeperRemedies(RemedyCatalog):
         """Also yield a higher limit on the candidate's lag."""
         if self.is_caused_by("lag-limit"):
             allowed = max(2**24, 16 * settings.pace(self.spec)["promote_wal_log_threshold"])
-            cost = f"A standby that is up to {allowed // 2**20} MB of WAL behind may be promoted."
+            cost = (
+                f"A standby that is up to {allowed // 2**20} MB of WAL behind may be promoted. With asynchronous "
+                "replication, the missing writes are lost."
+            )
             yield Remedy({"pg_auto_failover.promote_wal_log_threshold": allowed}, cost)
         yield from super().for_no_failover()
 

@@ -21,9 +21,11 @@ rules:
     quote:
       - {log: pg_autoctl, match: 'Failed to (get the goal state from|contact) the monitor'}
       - &unhealthy {log: postgresql, node: monitor, match: '"(?P<node>[^"]+)" \S+ is marked as unhealthy by the monitor'}
-    remedy: >-
-      The monitor is a single point of failure for failovers. Keep it out of the primary's failure domain, and alert
-      when it is down.
+    remedy:
+      - text: >-
+          The monitor is a single point of failure for failovers. Keep it out of the primary's failure domain, and alert
+          when it is down.
+        risk: none
     permanent: true
     permanent_after_s: 10
 
@@ -33,7 +35,11 @@ rules:
     cause: No standby was promoted, because the most advanced one was too far behind {node}.
     when:
       - {log: postgresql, node: monitor, at: second-half, match: 'which is more than pgautofailover\.\w+_wal_log_threshold'}
-    remedy: Raise pgautofailover.promote_wal_log_threshold on the monitor. A failover can then lose more data.
+    remedy:
+      - text: >-
+          Find out why the standbys lag. Raise pgautofailover.promote_wal_log_threshold on the monitor only if that lag
+          is normal.
+        risk: With asynchronous replication, a higher limit lets a failover lose more data.
 
   - id: waiting-for-standbys
     explains: [outage, no-failover]
@@ -45,7 +51,9 @@ rules:
     quote:
       - *unhealthy
       - {log: postgresql, node: monitor, match: 'to report_lsn'}
-    remedy: Bring the missing standbys back. A failover requires number_sync_standbys + 1 standbys.
+    remedy:
+      - text: Bring the missing standbys back. A failover requires number_sync_standbys + 1 standbys.
+        risk: none
 
   - id: monitor-timeouts
     explains: [outage]
@@ -57,7 +65,11 @@ rules:
     quote:
       - *gone
       - {log: postgresql, node: monitor, match: 'Setting goal state of .* to draining'}
-    remedy: Lower pg_auto_failover.node_considered_unhealthy_timeout and pg_auto_failover.primary_demote_timeout.
+    remedy:
+      - text: Lower pg_auto_failover.node_considered_unhealthy_timeout and pg_auto_failover.primary_demote_timeout.
+        risk: >-
+          A shorter stall then causes a failover. An isolated primary has less time to stop, which risks a split brain
+          and lost commits with asynchronous replication.
     fallback: true
     timer: 0.001 * pg_auto_failover.node_considered_unhealthy_timeout
 
@@ -67,7 +79,9 @@ rules:
     when:
       - *unhealthy
       - {log: postgresql, node: monitor, match: 'Setting goal state of .* became unhealthy'}
-    remedy: Raise pg_auto_failover.node_considered_unhealthy_timeout to ride out a short interruption.
+    remedy:
+      - text: Raise pg_auto_failover.node_considered_unhealthy_timeout to ride out a short interruption.
+        risk: A real failure then causes a longer outage.
     fallback: true
 
   - id: not-fenced
@@ -82,8 +96,10 @@ rules:
       - text: >-
           Set replication-quorum to true on the nodes (sync=on in Outlast), so that the old primary cannot acknowledge
           commits.
+        risk: &sync Writes stall when the last standby in the quorum fails.
         unless: {pg_auto_failover.replication-quorum: 'on'}
       - text: Set synchronous_commit to on, so that commits wait for a standby.
+        risk: Commits are slower, and stall while a required standby is unavailable.
         settings: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
     fallback: true
@@ -92,18 +108,27 @@ remedies:
   asynchronous-replication:
     - text: >-
         Turn on synchronous replication: set replication-quorum to true on the nodes (sync=on in Outlast).
+      risk: *sync
       unless: {pg_auto_failover.replication-quorum: 'on'}
     - text: To never fall back to asynchronous commits, set number-sync-standbys to at least 1 (sync=strict).
+      risk: In strict mode, writes stop for as long as no standby is available.
       settings: {pg_auto_failover.number-sync-standbys: '0'}
   synchronous-standby-wait-none-left:
     - text: Add a second standby with replication-quorum set to true.
+      risk: none
       settings: {count.nodes: '[12]'}
     - text: Make sure that no single failure can stop or cut off all standbys.
+      risk: none
   synchronous-standby-wait:
     - text: Add a second standby with replication-quorum set to true.
+      risk: none
       settings: {count.nodes: '[12]'}
     - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+      risk: >-
+        A wal_sender_timeout that is too short disconnects healthy standbys under load. It can also keep an isolated
+        primary from demoting itself.
   promoted-standby-lacked-commits:
     - text: >-
         Make commits wait for more standbys: raise number-sync-standbys (sync_standbys in Outlast). If that is not
         possible, fence the old primary before promoting a standby.
+      risk: Writes stall whenever fewer standbys respond than commits wait for.

@@ -91,14 +91,19 @@ class PgpoolRemedies(RemedyCatalog):
             yield Remedy(
                 {f"pgpool.{settings.LEASE}": LEASE_S},
                 "Pgpool-II has no built-in lease. You need an agent on each server that stops the primary after "
-                f"{LEASE_S} s without contact with Pgpool-II, and a failover command that waits at least that long.",
+                f"{LEASE_S} s without contact with Pgpool-II, and a failover command that waits at least that long. "
+                "The agent also stops a healthy primary when a majority of the Pgpool-II instances are down.",
             )
 
     def for_no_failover(self) -> Iterator[Remedy]:
         """Yield a health check, and no replication check that can block the failover."""
         if not settings.pace(self.spec).period_s:
             checks = settings.PACES["default"]
-            yield self._health_check(checks, f"Pgpool-II connects to each server every {checks.period_s} s.")
+            yield self._health_check(
+                checks,
+                f"Pgpool-II connects to each server every {checks.period_s} s. Check health_check_user and its "
+                "password first: if the login fails, Pgpool-II detaches healthy servers.",
+            )
         yield from self._no_replication_check()
         yield from super().for_no_failover()
 
@@ -138,7 +143,8 @@ class PgpoolRemedies(RemedyCatalog):
             dead_s = max(4, int(target_s or settings.outage_model(self.spec).outage_s) - 15)
             yield Remedy(
                 {"pgpool.wd_heartbeat_keepalive": 1, "pgpool.wd_heartbeat_deadtime": dead_s},
-                f"A Pgpool-II instance that is unresponsive for {dead_s} s loses the virtual IP.",
+                f"A Pgpool-II instance that is unresponsive for {dead_s} s loses the virtual IP, which "
+                "disconnects its clients.",
             )
             return
         if target_s is None:
@@ -151,7 +157,9 @@ class PgpoolRemedies(RemedyCatalog):
         for checks in (settings.HealthCheckPace(period_s, timeout_s, retries, 1), settings.PACES["fast"]):
             stall_s = checks.retries * (checks.timeout_s + checks.delay_s)
             yield self._health_check(
-                checks, f"A server that stalls for more than {stall_s} s may be detached."
+                checks,
+                f"A server that stalls for more than {stall_s} s may be detached. If it is the primary, the "
+                "failover can lose commits, and cause a split brain unless the primary is fenced.",
             )
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
@@ -172,7 +180,9 @@ class PgpoolRemedies(RemedyCatalog):
         if self.is_caused_by("failover-hangs") or self.hits("process_pause"):
             yield Remedy(
                 {"pgpool.sr_check_period": 0},
-                "Pgpool-II no longer measures replication lag, so delay_threshold and auto_failback stop working.",
+                "Pgpool-II no longer measures replication lag, so delay_threshold and auto_failback stop working, "
+                "and reads can be stale. detach_false_primary stops working too, so a second primary stays "
+                "attached and writes to it can be lost.",
             )
 
     def _health_check(self, checks: settings.HealthCheckPace, cost: str) -> Remedy:

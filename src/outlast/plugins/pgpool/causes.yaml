@@ -25,7 +25,10 @@ rules:
         match: '(node_id:|failed on node) (?P<backend>\d+) .*failover is disallowed'
     quote:
       - {log: pgpool, match: 'failed to create a backend'}
-    remedy: Set pgpool.backend_flag{backend} to ALLOW_TO_FAILOVER, so that Pgpool-II can detach the server.
+    remedy:
+      - text: Set pgpool.backend_flag{backend} to ALLOW_TO_FAILOVER, so that Pgpool-II can detach the server.
+        risk: >-
+          Pgpool-II then runs failover_command. If another manager also promotes standbys, that can cause a split brain.
     permanent: true
 
   - id: no-watchdog-quorum
@@ -38,8 +41,10 @@ rules:
       - &check-failed {log: pgpool, match: 'health check failed on node \d+'}
     remedy:
       - text: Run three Pgpool-II instances.
+        risk: Changing the watchdog members needs a restart of each instance, which disconnects its clients.
         unless: {count.pgpool: '[3-9]|\d\d+'}
       - text: Make sure that no single failure can take out a majority of the Pgpool-II instances.
+        risk: none
 
   - id: failover-hangs
     explains: [outage, no-failover]
@@ -48,7 +53,9 @@ rules:
     when:
       - {log: pgpool, match: 'find_primary_node_repeatedly: waiting for finding a primary node'}
       - *check-failed
-    remedy: Check that failover_command promotes a standby, and lower pgpool.search_primary_node_timeout.
+    remedy:
+      - text: Check that failover_command promotes a standby, and lower pgpool.search_primary_node_timeout.
+        risk: If a promotion takes longer than that timeout, Pgpool-II is left without a primary.
 
   - id: not-fenced
     explains: [two-writers]
@@ -60,11 +67,15 @@ rules:
       - *check-failed
       - &promoted {log: failover, match: 'is promoted'}
     remedy:
-      - text: Set pgpool.primary_lease, so that the primary stops when it loses contact with Pgpool-II.
+      - text: >-
+          Run an agent that stops the primary when it loses contact with Pgpool-II (pgpool.primary_lease in Outlast).
+        risk: The agent also stops a healthy primary when a majority of the Pgpool-II instances are down.
         settings: {pgpool.primary_lease: '0|'}
       - text: Turn on synchronous replication with synchronous_standby_names (sync=on in Outlast).
+        risk: Writes stop while no listed standby is connected, so check the names in pg_stat_replication first.
         unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
       - text: Set synchronous_commit to on, so that commits wait for a standby.
+        risk: Commits are slower, and stall while a required standby is unavailable.
         settings: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
 
@@ -83,7 +94,12 @@ rules:
       - {log: failover, match: '^(?P<node>\S+) is attached$'}
     quote:
       - {log: pgpool, at: until-end, match: 'health check failed on node \d+'}
-    remedy: Set pgpool.auto_failback to on, or attach the server with pcp_attach_node.
+    remedy:
+      - text: >-
+          Check that the server is a streaming standby and attach it with pcp_attach_node, or set pgpool.auto_failback
+          to on.
+        risk: >-
+          A standby that is attached while it lags serves stale reads. auto_failback also undoes a deliberate detach.
     permanent: true
 
   - id: standby-health-check-failed
@@ -96,7 +112,11 @@ rules:
     quote:
       - {log: pgpool, match: 'health check retrying on DB node'}
       - {log: processes, node: subject, match: 'commit waits for a synchronous standby'}
-    remedy: Lower pgpool.health_check_period, health_check_timeout and health_check_max_retries.
+    remedy:
+      - text: Lower pgpool.health_check_period, health_check_timeout and health_check_max_retries.
+        risk: &hasty >-
+          With lower values, a brief stall can replace a healthy primary, which can cause a split brain and lose
+          commits.
     timer: &checks pgpool-ii.health_check_period + pgpool-ii.health_check_max_retries * pgpool-ii.health_check_retry_delay
 
   - id: health-check-failed
@@ -107,8 +127,10 @@ rules:
     quote:
       - {log: pgpool, match: 'health check retrying on DB node'}
       - {log: failover, match: 'is fenced'}
-    remedy: >-
-      The delay depends on pgpool.health_check_period, health_check_timeout, health_check_max_retries and
-      primary_lease. Lower them for a faster failover, or raise them to ride out a short interruption.
+    remedy:
+      - text: >-
+          The delay depends on pgpool.health_check_period, health_check_timeout, health_check_max_retries and
+          primary_lease. Lower them for a faster failover, or raise them to ride out a short interruption.
+        risk: *hasty
     fallback: true
     timer: *checks

@@ -106,7 +106,7 @@ async def _data(cluster: Cluster, view: ClusterView) -> list[Problem]:
         ]
     return [
         (CheckState.BAD, f"table {difference.database}.{table} differs between {difference.node} and {view.primary}",
-         f"outlast reseed {difference.node}")
+         f"outlast reseed {difference.node}  # erases its data, including rows that only this node has")
         for difference in compared
         for table in difference.tables
     ]  # fmt: skip

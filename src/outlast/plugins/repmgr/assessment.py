@@ -104,7 +104,8 @@ class RepmgrRemedies(RemedyCatalog):
         if REPMGR.of(self.spec).get("failover") == "manual":
             yield Remedy(
                 {"repmgr.failover": "automatic"},
-                "repmgrd promotes a standby automatically, but does not stop the old primary.",
+                "repmgrd promotes a standby automatically, but does not stop the old primary. Without fencing and "
+                "synchronous replication, a failover can cause a split brain and lose commits.",
             )
         if self.is_caused_by("connection-check-hung"):
             yield Remedy(
@@ -150,8 +151,8 @@ class RepmgrRemedies(RemedyCatalog):
         yield Remedy(
             fence,
             f"The primary stops itself about {third_s + max(3, third_s)} s after its last standby disconnects, even "
-            "if only the standbys failed. The command must stop PostgreSQL, for example with pg_ctl stop -m "
-            "immediate.",
+            "if only the standbys failed. Writes then stop until you start it again, so pause repmgrd before "
+            "maintenance on the standbys. Asynchronous commits from before the stop can still be lost.",
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
@@ -168,7 +169,8 @@ class RepmgrRemedies(RemedyCatalog):
                 yield Remedy(
                     {"repmgr.reconnect_attempts": count, "repmgr.reconnect_interval": wait},
                     f"A primary that is unreachable for about {count * wait} s (currently {attempts * pause_s} s) is "
-                    "replaced.",
+                    "replaced. With asynchronous replication, each failover can lose commits. "
+                    "A fence must stop the old primary within that time.",
                 )
 
     def advice(self) -> str:
@@ -176,10 +178,14 @@ class RepmgrRemedies(RemedyCatalog):
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.is_caused_by("no-majority"):
             return (
                 "repmgrd promotes a standby only if it can reach a majority of the nodes, including one in the "
-                "primary's location. Keep a witness reachable in that location, or put all nodes in the same location."
+                "primary's location. Keep a witness reachable in that location, or put all nodes in one location. "
+                "With one location, a partition between sites can cause a split brain."
             )
         if self.symptom.kind is FindingKind.NO_REJOIN:
-            return "Run repmgr node rejoin --force-rewind on the node, or clone it again."
+            return (
+                "Stop the node cleanly and run repmgr node rejoin --force-rewind, or clone it again. Both destroy "
+                "commits that exist only on that node, so copy its data directory first."
+            )
         return super().advice()
 
     def _no_lone_promotion(self) -> Iterator[Remedy]:

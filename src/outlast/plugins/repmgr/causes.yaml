@@ -23,8 +23,12 @@ rules:
       - &hit {log: fault, node: subject, match: '^(host_|net_|process_|power_loss)'}
     remedy:
       - text: Set repmgr.failover to automatic.
+        risk: &unfenced >-
+          repmgrd does not stop the old primary. Without fencing and synchronous replication, a failover can cause a
+          split brain and lose commits.
         unless: {repmgr.failover: automatic}
       - text: Remove the override of failover from the repmgr.conf of the standbys.
+        risk: *unfenced
         settings: {repmgr.failover: automatic}
     permanent: true
 
@@ -35,7 +39,9 @@ rules:
     when:
       - {log: repmgrd, node: other, match: 'repmgrd on this node is paused'}
       - *hit
-    remedy: Unpause repmgrd with repmgr service unpause.
+    remedy:
+      - text: Unpause repmgrd with repmgr service unpause.
+        risk: If the primary is down for maintenance, this can start a failover.
     permanent: true
 
   - id: no-majority
@@ -51,6 +57,7 @@ rules:
       - &gave-up {log: repmgrd, node: other, match: 'unable to reconnect to node'}
     remedy: &witness
       - text: Add a witness in the primary's location.
+        risk: none
         unless: {count.witness: '.+'}
     permanent: true
 
@@ -89,7 +96,11 @@ rules:
       - *gave-up
     quote:
       - {log: postgresql, node: other, match: 'terminating walreceiver due to timeout'}
-    remedy: Add tcp_user_timeout and keepalives to repmgr.conninfo, or set repmgr.connection_check_type to ping.
+    remedy:
+      - text: >-
+          Add tcp_user_timeout and keepalives to repmgr.conninfo and register each node again with --force, or set
+          repmgr.connection_check_type to ping.
+        risk: &short-timeouts Timeouts that are too short turn a slow network into a failover.
     permanent: true
 
   # repmgr adds a connect_timeout of its own to its attempts to reconnect, but not to the check that starts them.
@@ -110,7 +121,11 @@ rules:
     quote:
       - {log: repmgrd, node: other, match: 'unable to ping|unable to determine if server is in recovery'}
       - {log: repmgrd, node: other, match: *upstream-lost}
-    remedy: Add connect_timeout, tcp_user_timeout and keepalives to conninfo in the repmgr.conf of every node.
+    remedy:
+      - text: >-
+          Add connect_timeout, tcp_user_timeout and keepalives to conninfo in the repmgr.conf of every node, and
+          register each node again with --force.
+        risk: *short-timeouts
     permanent: true
 
   - id: promotion-failed
@@ -131,12 +146,16 @@ rules:
     quote: [*gave-up]
     remedy: &fence
       - text: List the standbys in synchronous_standby_names (sync=on in Outlast).
+        risk: &blocks Writes stop while no listed standby is connected, so check the names in pg_stat_replication first.
         unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
       - text: Set synchronous_commit to on, so that commits wait for a standby.
+        risk: &commits-wait Commits are slower, and stall while a required standby is unavailable.
         settings: {postgresql.synchronous_commit: 'off|local'}
       - text: >-
           Set child_nodes_disconnect_command in repmgr.conf to a script that stops PostgreSQL
           (repmgr.child_nodes_disconnect_command=fence).
+        risk: >-
+          The fence also stops a healthy primary whose standbys are all down, and does not save asynchronous commits.
     permanent: true
 
   - id: not-fenced
@@ -161,10 +180,13 @@ rules:
       - {log: repmgrd, node: subject, match: 'child_nodes_disconnect_command'}
     remedy:
       - text: List the standbys in synchronous_standby_names (sync=on in Outlast).
+        risk: *blocks
         unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
       - text: Set synchronous_commit to on, so that commits wait for a standby.
+        risk: *commits-wait
         settings: {postgresql.synchronous_commit: 'off|local'}
       - text: Lower repmgr.child_nodes_disconnect_timeout.
+        risk: A brief restart of the standbys can then stop a healthy primary.
 
   - id: timeline-forked
     explains: [node-behind]
@@ -173,7 +195,9 @@ rules:
       - {log: repmgrd, node: subject, match: 'forked off current database system timeline'}
     unless:
       - {log: repmgr, node: subject, match: 'NODE REJOIN successful'}
-    remedy: Run repmgr node rejoin with --force-rewind.
+    remedy:
+      - text: Stop PostgreSQL on the node cleanly. Run repmgr node rejoin with --force-rewind.
+        risk: Commits that exist only on this node are lost for good, so copy its data directory first.
     permanent: true
 
   - id: reconnect-attempts
@@ -185,7 +209,9 @@ rules:
       - {log: repmgrd, node: other, at: second-half, match: *promotes}
     quote:
       - &lost {log: repmgrd, node: other, match: *upstream-lost}
-    remedy: Lower repmgr.reconnect_attempts and repmgr.reconnect_interval.
+    remedy:
+      - text: Lower repmgr.reconnect_attempts and repmgr.reconnect_interval.
+        risk: A shorter stall then causes a failover, which can lose commits with asynchronous replication.
     fallback: true
     timer: repmgr.reconnect_attempts * repmgr.reconnect_interval + -1 * repmgr.reconnect_interval
 
@@ -196,6 +222,8 @@ rules:
     quote: [*lost]
     remedy:
       - text: Raise repmgr.reconnect_attempts.
+        risk: A real failure then causes a longer outage.
       - text: Turn on repmgr.primary_visibility_consensus.
+        risk: No failover happens while any node can see the primary, even if clients cannot.
         unless: {repmgr.primary_visibility_consensus: 'on|1'}
     fallback: true

@@ -30,6 +30,6 @@ class StreamingRemedies(RemedyCatalog):
         is_slow = self.symptom.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
         manager = (
             "Without a cluster manager, failover time depends on how fast an operator responds. Use a cluster "
-            "manager such as Patroni."
+            "manager such as Patroni. With asynchronous replication, an automatic failover can lose commits."
         )
         return super().advice() or (manager if is_slow else "")

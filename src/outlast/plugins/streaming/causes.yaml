@@ -11,5 +11,7 @@ rules:
     when:
       - {log: operator, node: subject, match: '^(failure detected by|seen in) \d+ '}
       - {log: operator, node: subject, match: 'is the new primary|leads from now on'}
-    remedy: Use a cluster manager with automatic failover, such as Patroni.
+    remedy:
+      - text: Use a cluster manager with automatic failover, such as Patroni.
+        risk: With asynchronous replication, an automatic failover can lose commits.
     fallback: true

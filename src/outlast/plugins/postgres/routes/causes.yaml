@@ -19,7 +19,9 @@ rules:
       - &marked-down {log: haproxy, match: '^Server write/(?P<node>\S+) is DOWN'}
     remedy: &check-sooner
       - text: Lower haproxy.inter, haproxy.fastinter and haproxy.downinter.
+        risk: With shorter intervals, a brief stall can mark a healthy primary as down.
       - text: Lower haproxy.rise, the number of checks that a server must pass.
+        risk: With a lower rise, an unstable server gets clients sooner.
         unless: {haproxy.rise: '1'}
     timer: haproxy.downinter + haproxy.rise * haproxy.fastinter + -1 * haproxy.fastinter
 
@@ -46,7 +48,9 @@ rules:
       - *marked-up
     quote:
       - {log: client, match: 'in a read-only transaction'}
-    remedy: Set haproxy.shutdown_sessions to on (in haproxy.cfg, on-marked-down shutdown-sessions).
+    remedy:
+      - text: Set haproxy.shutdown_sessions to on (in haproxy.cfg, on-marked-down shutdown-sessions).
+        risk: A false alarm of the health check then disconnects every session and aborts its transaction.
     permanent: true
 
   - id: pooler-login-retry
@@ -61,6 +65,7 @@ rules:
       - *marked-up
     remedy:
       - text: Lower pgbouncer.server_login_retry, for example to 1 s.
+        risk: &more-logins The server has to handle more connection attempts.
         unless: {pgbouncer.server_login_retry: '0(\.\d+)?|1(\.0+)?'}
     timer: pgbouncer.server_login_retry
 
@@ -71,7 +76,9 @@ rules:
     cause: PgBouncer kept its server connections to {node} after it had become a standby; {outcome}.
     when:
       - {log: client, at: second-half, match: 'in a read-only transaction'}
-    remedy: Run RECONNECT on PgBouncer after a failover or switchover, or lower pgbouncer.server_lifetime.
+    remedy:
+      - text: Run RECONNECT on PgBouncer after a failover or switchover, or lower pgbouncer.server_lifetime.
+        risk: *more-logins
     permanent: true
     permanent_after_s: 10
 
@@ -85,7 +92,9 @@ rules:
     quote:
       - {log: haproxy, match: '^(proxy|backend) write has no server available'}
       - *marked-up
-    remedy: Raise haproxy.fall or haproxy.timeout_check.
+    remedy:
+      - text: Raise haproxy.fall or haproxy.timeout_check.
+        risk: HAProxy then keeps sending writes to a failed or replaced primary for longer.
 
   - id: proxy-down
     explains: [outage]
@@ -95,7 +104,9 @@ rules:
     when:
       - {log: fault, node: proxy, at: start, match: &down '^(host_|process_(kill|pause)|power_loss)'}
       - {log: fault, node: proxy, at: second-half, timer: true, match: *down}
-    remedy: Make sure that clients can switch to a second proxy or pooler on another host.
+    remedy:
+      - text: Make sure that clients can switch to a second proxy or pooler on another host.
+        risk: none
 
   - id: clients-without-timeouts
     explains: [outage]
@@ -103,5 +114,7 @@ rules:
     cause: Clients kept waiting for a response from {node}, although {outcome}.
     when:
       - {log: fault, node: subject, at: second-half, match: '^(host_|net_|process_pause|power_loss)'}
-    remedy: Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout.
+    remedy:
+      - text: Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout.
+        risk: A commit that times out may still have succeeded, so a blind retry can apply it twice.
     fallback: true

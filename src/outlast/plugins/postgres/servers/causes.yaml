@@ -17,7 +17,11 @@ rules:
       - {log: postgresql, node: subject, match: '(PANIC|FATAL|ERROR): .*No space left on device'}
     remedy: &free-space
       - text: Alert on low disk space.
+        risk: none
       - text: Limit the WAL that slots retain with max_slot_wal_keep_size.
+        risk: >-
+          A slot that exceeds the limit is invalidated. Its standby may need a rebuild, and its logical consumer loses
+          changes.
         settings: {postgresql.max_slot_wal_keep_size: '-1'}
     permanent: true
 
@@ -56,10 +60,13 @@ rules:
       - &exceeds {log: postgresql, node: other, at: until-end, match: "restart_lsn .* exceeds the limit"}
     remedy: &keep-wal
       - text: Raise max_slot_wal_keep_size.
+        risk: &fills-disk Retained WAL can fill the primary's disk.
         unless: {postgresql.max_slot_wal_keep_size: '-1'}
       - text: A restore_command on the standbys would let them fetch removed WAL from an archive.
+        risk: none
         unless: {backup: 'on', postgresql.restore_command: '.+'}
       - text: Rebuild this node from a base backup.
+        risk: &erases A rebuild erases the node's data, so check the primary's first.
     permanent: true
 
   # A standby that can still use the slot, or whose manager has made it again, only sees that the segment is gone.
@@ -84,9 +91,12 @@ rules:
     when: [*segment-removed]
     remedy:
       - text: Raise wal_keep_size.
+        risk: *fills-disk
       - text: A restore_command on the standbys would let them fetch removed WAL from an archive.
+        risk: none
         unless: {backup: 'on', postgresql.restore_command: '.+'}
       - text: Rebuild this node from a base backup.
+        risk: *erases
     permanent: true
 
   - id: timeline-forked
@@ -102,7 +112,9 @@ rules:
       - {log: postgresql, node: subject, at: second-half, match: 'started streaming WAL from primary'}
     quote:
       - {log: postgresql, node: subject, match: 'forked off current database system timeline'}
-    remedy: Rewind the node with pg_rewind, or rebuild it from a base backup.
+    remedy:
+      - text: Rewind the node with pg_rewind, or rebuild it from a base backup.
+        risk: Commits that exist only on this node are lost for good, so copy its data directory first.
     permanent: true
     permanent_after_s: 3
 
@@ -116,7 +128,9 @@ rules:
       - {log: pg_autoctl, node: subject, match: '[Nn]etwork partition'}
     quote:
       - {log: postgresql, node: subject, at: until-end, match: 'received (fast|smart) shutdown request'}
-    remedy: Make sure that archive_command gives up quickly when the archive is unavailable.
+    remedy:
+      - text: Make sure that archive_command gives up quickly when the archive is unavailable.
+        risk: The command must fail when it gives up, or the archive loses WAL. Unarchived WAL can fill the disk.
     permanent: true
     permanent_after_s: 10
 
@@ -134,7 +148,9 @@ rules:
     quote:
       - {log: postgresql, node: subject, match: 'received (fast|smart) shutdown request'}
       - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
-    remedy: Lower wal_sender_timeout, or stop the consumer before a planned shutdown.
+    remedy:
+      - text: Lower wal_sender_timeout, or stop the consumer before a planned shutdown.
+        risk: &sender-timeout A wal_sender_timeout that is too short disconnects healthy standbys under load.
     permanent: true
     permanent_after_s: 10
 
@@ -148,7 +164,9 @@ rules:
       - &commit-waits {log: processes, node: subject, lasting: true, match: 'commit waits for a synchronous standby'}
     quote: &conflict
       - {log: postgresql, node: other, match: 'due to conflict with recovery'}
-    remedy: &standby-delay Lower max_standby_streaming_delay.
+    remedy: &standby-delay
+      - text: Lower max_standby_streaming_delay.
+        risk: More queries on the standbys are cancelled.
 
   - id: replay-blocked
     explains: [outage, no-failover]
@@ -174,7 +192,9 @@ rules:
     when:
       - {log: postgresql, node: other, match: 'could not translate host name'}
       - *commit-waits
-    remedy: List the members in /etc/hosts (hostnames=files), or use IP addresses.
+    remedy:
+      - text: List the members in /etc/hosts (hostnames=files), or use IP addresses.
+        risk: Replication breaks if an address changes and you do not update every node.
 
   - id: connections-exhausted
     explains: [outage]
@@ -184,7 +204,11 @@ rules:
       - {log: client, at: second-half, match: &no-slots 'too many clients already|remaining connection slots are reserved'}
     remedy: &more-slots
       - text: Raise max_connections.
+        risk: >-
+          Raising max_connections needs more memory and a restart. Do the standbys first: one with a lower value than
+          the primary stops replaying WAL.
       - text: Or put a pooler in front of the server.
+        risk: A single pooler is a new point of failure.
         unless: {route: 'pgbouncer|pgpool'}
     permanent: true
     permanent_after_s: 10
@@ -204,7 +228,9 @@ rules:
       - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
       - {log: postgresql, node: subject, match: 'parameter "synchronous_standby_names" changed'}
       - {log: fault, at: end, timer: true, match: '^(host_|net_(partition|blackhole)|process_|walreceiver_block)'}
-    remedy: &keep-a-standby Make sure that no single failure can stop or cut off all standbys.
+    remedy: &keep-a-standby
+      - text: Make sure that no single failure can stop or cut off all standbys.
+        risk: none
     fallback: true
 
   - id: synchronous-standby-wait-none-left
@@ -229,8 +255,10 @@ rules:
     remedy:
       - text: >-
           Let any standby confirm a commit: use ANY in synchronous_standby_names (sync=quorum in Outlast).
+        risk: A failover loses commits unless it promotes the most advanced of all listed standbys.
         unless: {sync: quorum, postgresql.synchronous_standby_names: 'any .*', count.nodes: '[12]'}
       - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
+        risk: *sender-timeout
     fallback: true
 
   # A pooler may hide the server's error from its clients.
@@ -276,7 +304,9 @@ rules:
     when:
       - {log: postgresql, node: subject, at: start, match: 'received smart shutdown request'}
       - {log: postgresql, node: subject, lasting: true, timer: true, match: 'the database system is shutting down'}
-    remedy: Use a fast shutdown, or shorten the time that a smart shutdown may take.
+    remedy:
+      - text: Use a fast shutdown, or shorten the time that a smart shutdown may take.
+        risk: A fast shutdown disconnects clients and aborts their open transactions.
 
   - id: switchover
     explains: [outage]
@@ -297,7 +327,9 @@ rules:
     cause: '{node} kept serving reads while it received or replayed no WAL.'
     when:
       - {log: fault, node: subject, match: '^(replay_pause|walreceiver_block|net_partition|net_blackhole)'}
-    remedy: Take a lagging standby out of the read pool, or read from the primary.
+    remedy:
+      - text: Take a lagging standby out of the read pool, or read from the primary.
+        risk: Reads fail if every standby lags, unless they can fall back to the primary.
     fallback: true
 
   - id: asynchronous-replay
@@ -309,7 +341,9 @@ rules:
       - {log: finding, match: stale}
     unless:
       - {log: fault, match: '.'}
-    remedy: Read from the primary, or from synchronous standbys with synchronous_commit=remote_apply.
+    remedy:
+      - text: Read from the primary, or from synchronous standbys with synchronous_commit=remote_apply.
+        risk: With remote_apply, a query that blocks a standby's replay also blocks commits.
     fallback: true
 
   - id: archive-gap
@@ -318,7 +352,9 @@ rules:
     when:
       - {log: finding, match: 'the archive ends at'}
       - {log: fault, at: until-end, match: '^archive_(silent|lost)'}
-    remedy: Verify the archive regularly, and take a new backup after a gap or a failover.
+    remedy:
+      - text: Verify the archive regularly, and take a new backup after a gap or a failover.
+        risk: none
     permanent: true
 
   - id: archiving-failed
@@ -327,7 +363,9 @@ rules:
     when:
       - {log: finding, match: 'the archive ends at'}
       - {log: postgresql, at: second-half, match: 'archive command (failed|was terminated)'}
-    remedy: Alert on pg_stat_archiver.failed_count.
+    remedy:
+      - text: Alert on pg_stat_archiver.failed_count.
+        risk: none
 
   - id: slot-not-failed-over
     explains: [change-stream]
@@ -336,9 +374,11 @@ rules:
       - {log: finding, match: '\(slot-gone\)'}
     quote: &new-timeline
       - {log: postgresql, match: 'selected new timeline ID'}
-    remedy: >-
-      Make sure that the slot is copied to the standbys before a failover, as a failover slot (PostgreSQL 17 and later)
-      or by the cluster manager.
+    remedy:
+      - text: >-
+          Make sure that the slot is copied to the standbys before a failover, as a failover slot (PostgreSQL 17 and
+          later) or by the cluster manager.
+        risk: *fills-disk
     permanent: true
 
   - id: slot-invalidated
@@ -350,8 +390,10 @@ rules:
       - {log: postgresql, at: until-end, match: 'invalidating (obsolete replication )?slot'}
     remedy:
       - text: Raise max_slot_wal_keep_size.
+        risk: *fills-disk
         unless: {postgresql.max_slot_wal_keep_size: '-1'}
       - text: Turn on hot_standby_feedback if the slot is on a standby.
+        risk: With hot_standby_feedback, long queries on a standby bloat tables on the primary.
         unless: {postgresql.hot_standby_feedback: 'on'}
     permanent: true
 
@@ -363,6 +405,7 @@ rules:
     quote: *new-timeline
     remedy:
       - text: Set synchronized_standby_slots (PostgreSQL 17 and later).
+        risk: Logical replication stops, and a shutdown of the primary waits, while a listed standby is down.
         unless: {postgresql.synchronized_standby_slots|postgresql.parameters.synchronized_standby_slots: '.+'}
     permanent: true
 
@@ -372,7 +415,9 @@ rules:
     when:
       - {log: finding, match: '\(slot-behind\)'}
     quote: *new-timeline
-    remedy: Have the consumer store the position of its last commit, and skip changes at or before that position.
+    remedy:
+      - text: Have the consumer store the position of its last commit, and skip changes at or before that position.
+        risk: none
     permanent: true
 
   - id: sync-wait-cancelled
@@ -384,7 +429,9 @@ rules:
       - {log: finding, match: 'cause: (?!sync-wait-cancelled)'}
     quote:
       - {log: postgresql, node: subject, match: 'canceling (the )?wait for synchronous replication'}
-    remedy: Treat the warning "canceling wait for synchronous replication" as an unknown outcome.
+    remedy:
+      - text: Treat the warning "canceling wait for synchronous replication" as an unknown outcome.
+        risk: none
     permanent: true
 
   - id: asynchronous-replication
@@ -400,8 +447,10 @@ rules:
     remedy:
       - text: >-
           Turn on synchronous replication: list the standbys in synchronous_standby_names (sync=on in Outlast).
+        risk: Writes stop while no listed standby is connected, so check the names in pg_stat_replication first.
         unless: {sync: 'on|strict|quorum', postgresql.synchronous_standby_names: '.+'}
       - text: To never fall back to asynchronous commits, keep the standbys listed while they are down (sync=strict).
+        risk: In strict mode, writes stop for as long as no standby is available.
         unless: {sync: 'strict|quorum'}
     permanent: true
 
@@ -413,8 +462,10 @@ rules:
     quote: *takeover
     remedy:
       - text: Set synchronous_commit to on.
+        risk: &commits-wait Commits are slower, and stall while a required standby is unavailable.
         settings: {postgresql.synchronous_commit: 'off|local'}
       - text: Remove the override of synchronous_commit on {node}.
+        risk: *commits-wait
         unless: {postgresql.synchronous_commit: 'off|local'}
     permanent: true
 
@@ -426,6 +477,9 @@ rules:
     quote: *takeover
     remedy:
       - text: Set fsync to on.
+        risk: >-
+          Commits are slower. Earlier writes are not safe until you run sync, and an earlier power loss may have
+          corrupted the data.
         unless: {postgresql.fsync: 'on'}
     permanent: true
 
@@ -439,8 +493,10 @@ rules:
     remedy:
       - text: >-
           Make commits wait for more standbys: raise the number in synchronous_standby_names (sync_standbys in Outlast).
+        risk: Writes stall whenever fewer standbys respond than commits wait for.
         settings: {sync_standbys: '1'}
         unless: {count.nodes: '[12]'}
       - text: Make sure that the old primary is fenced before a standby is promoted.
+        risk: If the fence fails, the failover has to wait for an operator.
     permanent: true
     fallback: true
