@@ -12,6 +12,7 @@ import pytest
 from labs import ODD_FOLDER, lab_up
 from program import outlast
 from skips import needs
+from waiting import for_s, until_async
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
@@ -103,12 +104,11 @@ def test_the_printed_fence_stops_a_primary_that_lost_its_standby(tmp_path: Path)
         with (folder / settings.CONF).open("a") as conf:
             conf.write(change.steps[0].partition(", set: ")[2] + "\n")
         await primary.server.host.signal(signal.SIGHUP, pids=await primary.daemon_pids())
-        await asyncio.sleep(3)  # longer than the fence's timeout
+        await until_async(for_s(3), "the fence's timeout to pass while the standby is up")
         assert await primary.server.pids()
         await cluster.member("pg-node-2").stop()
-        async with asyncio.timeout(30):
-            while '_command" successfully executed' not in (folder / DAEMON_LOG).read_text():  # noqa: ASYNC110
-                await asyncio.sleep(0.2)
+        log = folder / DAEMON_LOG
+        await until_async(lambda: '_command" successfully executed' in log.read_text(), "the fence", 30)
         assert not (folder / "data/postmaster.pid").exists()
 
     with lab_up(tmp_path, "repmgr", load_cluster("repmgr", ["nodes=2", "profile=fast", "sync=off"])) as name:
