@@ -13,6 +13,7 @@ from outlast.api.base import ClusterHandle, Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
 from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import per_host
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
 from outlast.plugins.postgres.servers.views import Connection
@@ -80,7 +81,7 @@ class DsnCluster(ClusterHandle):
         timeout = f"-c statement_timeout={int(READ_TIMEOUT_S * 1000)}"
         text = make_conninfo(self._endpoints.dsn("primary"), options=timeout)
         try:
-            return await psycopg.AsyncConnection.connect(text, autocommit=True)
+            return await open_connection(text, autocommit=True)
         except psycopg.Error as error:
             raise ClusterError(f"cannot connect to a primary: {str(error).strip()}") from error
 

@@ -23,10 +23,10 @@ def test_a_standby_that_is_not_shown_to_the_user_is_not_waited_for() -> None:
     assert (view.ready, view.missing, [node.name for node in view.nodes]) == (True, "", ["a:1", "b:1"])
 
 
-def test_a_standby_that_answers_is_well_as_far_as_can_be_seen() -> None:
+def test_a_standby_whose_state_is_unknown_is_not_healthy() -> None:
     unsure = replace(STANDBY, state=HIDDEN, healthy=False)
     view = as_view(look(PRIMARY, unsure, UNTOLD, missing=f"b:1 is {HIDDEN}"))
-    assert (view.ready, [node.healthy for node in view.nodes]) == (True, [True, True])
+    assert (view.ready, [node.healthy for node in view.nodes]) == (False, [True, False])
 
 
 def test_what_is_shown_and_not_well_is_missing_all_the_same() -> None:

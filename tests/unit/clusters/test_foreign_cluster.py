@@ -158,3 +158,14 @@ def test_trouble_to_come_is_remarked(found: Survey, words: str) -> None:
     assert any(
         words in remark for remark in describe(("a:1",), [ServerSighting("a", 1, found)], None).remarks
     )
+
+
+def test_a_disconnected_standby_is_not_taken_for_another_at_its_address() -> None:
+    surveys = primary(standby("c")), follower(upstream=None), follower(calls_itself="c")
+    found = describe((), [ServerSighting("10.0.0.2", port, one) for port, one in enumerate(surveys, 1)], None)
+    assert [(one.name, one.state) for one in found.nodes[1:]] == [("b", "not streaming"), ("c", "streaming")]
+
+
+def test_a_receiver_without_a_sender_is_not_healthy() -> None:
+    found = describe((), [ServerSighting("a", 1, primary()), ServerSighting("b", 1, follower())], None)
+    assert found.missing == "b is not confirmed by the primary"

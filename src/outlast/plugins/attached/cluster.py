@@ -23,6 +23,7 @@ from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Wit
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading, read_sync
 from outlast.plugins.postgres.routes.connection import ROLES
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
 from outlast.plugins.postgres.servers.probed import ProbedServers
@@ -155,7 +156,7 @@ class AttachedServers(ProbedServers):
         """
         await self.reach()
         confined = self.load_options if user == LOAD_NAME else IN_SCHEMA
-        connection = await psycopg.AsyncConnection.connect(
+        connection = await open_connection(
             make_conninfo(
                 "", **{"tcp_user_timeout": str(TCP_USER_TIMEOUT_MS), **self.params(self._nodes[node])}
             ),

@@ -31,6 +31,7 @@ from outlast.plugins.attached.platforms import PlatformRequest, platform_of
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
 from outlast.plugins.attached.sync_mode import reading_of
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
 from outlast.plugins.postgres.servers.sighting import (
     CONNECT_TIMEOUT_S,
@@ -138,7 +139,7 @@ async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
     if found.members:
         return False
     with contextlib.suppress(psycopg.Error, OSError):  # a dead server is reported later
-        connecting = psycopg.AsyncConnection.connect(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
+        connecting = open_connection(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
         async with await connecting as connection:
             for manager in ATTACHMENTS.values():
                 with contextlib.suppress(psycopg.Error, ValueError):  # it is not this manager's

@@ -135,13 +135,22 @@ class ManagedCluster(AttachedCluster):
 
     async def switchover(self, target: str | None) -> str:
         """Have the manager move a healthy primary and return the new one. Raises ClusterError when it refuses."""
+        from outlast.plugins.attached._candidates import HINT, find_candidates
+
         self.attached.require("switchover")
         await self.verify()
-        old = await self.primary()
+        view = await self.view()
+        old = view.primary
         if old is None:
             raise ClusterError("cannot switch over: the cluster has no primary", hint="check outlast status")
         if target == old:
             raise ClusterError(f"{target} is already the primary")
+        found = await find_candidates(self, view)
+        if reason := found.refusal(target):
+            raise ClusterError(f"cannot switch over: {reason}", hint=HINT)
+        # A manager knows its own priorities, so it may choose if it checks lag and no standby is a bad choice.
+        if target is None and not (getattr(self._manager, "checks_lag", False) and found.is_any_choice_safe):
+            target = found.proven[0]
         await self._manager.switchover(old, target)
         new: str | None = None
 

@@ -18,6 +18,7 @@ import psycopg
 
 from outlast.errors import UnavailableError
 from outlast.pace import scaled
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
@@ -68,7 +69,7 @@ class Witness(Protocol):
 
 async def identify(dsn: str) -> ServerIdentity:
     """Ask a server who it is. Raises psycopg.Error or OSError when it does not answer."""
-    connection = await psycopg.AsyncConnection.connect(
+    connection = await open_connection(
         dsn,
         connect_timeout=int(scaled(CONNECT_TIMEOUT_S)),
         application_name="outlast",

@@ -70,7 +70,8 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
             await primary.execute(f"CREATE ROLE {LOAD_NAME} NOLOGIN")
             await primary.execute(f"COMMENT ON ROLE {LOAD_NAME} IS '{MARK}'")
             for member in (sql.SQL("CURRENT_USER"), *map(sql.Identifier, members)):
-                await primary.execute(sql.SQL("GRANT {} TO {}").format(sql.Identifier(LOAD_NAME), member))
+                # In UTF-8 whatever the database's encoding, because those are the bytes that the user logs in with.
+                await primary.execute(f"GRANT {LOAD_NAME} TO {member.as_string()}".encode())
         owner = LOAD_NAME if creates_roles else "CURRENT_USER"
         await primary.execute(f"CREATE SCHEMA {LOAD_NAME} AUTHORIZATION {owner}")
         await primary.execute(f"COMMENT ON SCHEMA {LOAD_NAME} IS '{MARK}'")

@@ -12,6 +12,7 @@ import psycopg
 
 from outlast.errors import ClusterError
 from outlast.plugins.attached.managers import ATTACHMENTS, Discovered
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, is_local
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import NodeView
@@ -61,7 +62,7 @@ async def report_missed_manager(dsn: str | None, found: Discovered) -> None:
 async def _sign_of_manager(dsn: str, unreachable: str) -> str:
     """Return which manager has left a sign on a server and how to reach it, or ""."""
     with contextlib.suppress(psycopg.Error, OSError):
-        connecting = psycopg.AsyncConnection.connect(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
+        connecting = open_connection(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
         async with await connecting as connection:
             for manager in ATTACHMENTS.values():
                 if manager.sign and await fetch_within(connection, manager.sign, LOOK_TIMEOUT_S):

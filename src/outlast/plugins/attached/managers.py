@@ -39,7 +39,11 @@ class WantedLeader:
 
 
 class PrimaryManager(Protocol):
-    """Knows which node is to lead, and can be asked for another."""
+    """Knows which node is to lead, and can be asked for another.
+
+    ``switchover`` is given a target that is streaming and caught up. Only a manager that sets ``checks_lag = True``
+    may be left to choose.
+    """
 
     async def leadership(self) -> WantedLeader:
         """Return which node is to lead. Raises OSError when it does not answer."""

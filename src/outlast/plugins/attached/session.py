@@ -25,6 +25,7 @@ from outlast.plugins.attached import load_schema
 from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
 from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, AttachedSpec, attached
 from outlast.plugins.attached.sync_mode import UNKNOWN
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
 from outlast.plugins.postgres.servers.refused import find_refused, missing_figures
 from outlast.plugins.postgres.servers.sighting import one_line
@@ -230,7 +231,7 @@ async def _probe_as_clients(cluster: AttachedServers) -> None:
     timeout_s = scaled(SQL_TIMEOUT_S)
     for dsn in (routed, *(cluster.pinned_dsn(node.name) for node in cluster.attached.nodes)):
         with contextlib.suppress(psycopg.Error, OSError):  # a node may be down
-            async with await psycopg.AsyncConnection.connect(
+            async with await open_connection(
                 dsn, autocommit=True, prepare_threshold=None, connect_timeout=int(scaled(IDLE_TIMEOUT_S))
             ) as client:
                 cluster.refused |= await within(client, find_refused(client), timeout_s)
@@ -288,7 +289,7 @@ async def _wait_until_unused(primary: Connection) -> None:
 
 
 async def _search_path(dsn: str) -> str:
-    async with await psycopg.AsyncConnection.connect(dsn, autocommit=True) as client:
+    async with await open_connection(dsn, autocommit=True) as client:
         ((schemas,),) = await fetch_within(client, "SELECT current_schemas(false)::text[]", SQL_TIMEOUT_S)
     return ", ".join(schemas)
 

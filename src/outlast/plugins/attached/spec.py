@@ -398,7 +398,8 @@ class AttachedSpec:
             system=ATTACHED,
             nodes=nodes,
             sync="off" if self.sync == "unknown" else self.sync,
-            database=self.database,
+            # Only a label, which must be valid in a lab: connections use the real name.
+            database=as_name(self.database).replace("template1", "template-1"),
             user=LOAD_NAME,
         )
 

@@ -167,6 +167,8 @@ class PatroniManager:
         secrets: Takes the place of tls, and gives the password if the environment has none.
     """
 
+    checks_lag = True
+
     def __init__(
         self,
         urls: Mapping[str, str],
@@ -269,6 +271,15 @@ class PatroniManager:
         answer = await self.ask("/cluster")
         led = (as_name(name) for name, member in members(answer).items() if member.get("role") in LEADERS)
         return WantedLeader(next(led, None), answer.field("pause") is True, str(answer.field("scope") or ""))
+
+    async def never_promoted(self) -> list[str]:
+        """Return the nodes whose tags rule out a promotion. nofailover overrides failover_priority."""
+        return [
+            as_name(name)
+            for name, member in members(await self.ask("/cluster")).items()
+            if isinstance(tags := member.get("tags"), dict)
+            and tags.get("nofailover", str(tags.get("failover_priority")).startswith(("0", "-")))
+        ]
 
     async def sync_policy(self) -> SyncPolicy:
         """Return the synchronous settings of the dynamic configuration."""

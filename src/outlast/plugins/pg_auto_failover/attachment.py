@@ -33,6 +33,7 @@ from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
 from outlast.plugins.pg_auto_failover.settings import REPLICATOR, outage_model
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.sighting import one_line, servers_of
 from outlast.plugins.postgres.servers.views import Connection
 
@@ -122,6 +123,8 @@ class OutsideMonitor(Monitor):
     """The monitor of a user's cluster. Every read and call is confined to the group of the attached nodes."""
 
     name = "of pg_auto_failover"
+
+    checks_lag = True
 
     def __init__(self, access: ManagerAccess) -> None:
         self._access = access
@@ -229,6 +232,10 @@ class OutsideMonitor(Monitor):
         async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
             return await (await connection.execute(_ROLES, (scope,))).fetchall()
 
+    async def never_promoted(self) -> list[str]:
+        """Return the nodes with candidate priority 0. Raises as ``members`` does."""
+        return [as_name(name) for name, priority, _votes in await self.roles() if not priority]
+
     async def timeouts(self) -> dict[str, int]:
         """Return the monitor's own settings. Raises as ``members`` does."""
         async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
@@ -236,7 +243,7 @@ class OutsideMonitor(Monitor):
         return {name: int(value) for name, value in settings if name in MONITOR_DEFAULTS}
 
     async def _connect(self, timeout_s: float) -> Connection:
-        return await psycopg.AsyncConnection.connect(
+        return await open_connection(
             self._access.monitor,
             connect_timeout=max(2, int(timeout_s)),
             application_name="outlast",

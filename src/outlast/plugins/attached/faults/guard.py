@@ -1,4 +1,4 @@
-"""What stands between a fault and an attached cluster: permission, the quorum guard and the identity check."""
+"""What stands between a fault and an attached cluster: permission, the quorum, identity and candidate checks."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ from collections.abc import Mapping, Sequence
 from outlast.errors import UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.history.history import JSON, Ending
+from outlast.plugins.attached._candidates import NoCandidateError, find_candidates
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
 from outlast.plugins.attached.faults.network import CarriedCut
 from outlast.plugins.attached.faults.processes import CarriedSignal
 from outlast.plugins.attached.faults.steps import SteppedFault
-from outlast.systems.base import Cluster
+from outlast.systems.base import Cluster, ClusterView
 
 
 class GuardedFault(Fault):
@@ -63,9 +64,9 @@ class GuardedFault(Fault):
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         self.check_hosts(cluster, targets, params)
-        unhealthy = []
+        view = await cluster.view()
+        unhealthy = [node.name for node in view.nodes if not node.healthy]
         if self._breaks:
-            unhealthy = [node.name for node in (await cluster.view()).nodes if not node.healthy]
             self._hold_quorum(targets, unhealthy)
         await self._verify(targets)
         if self.name in self._cluster.attached.hooks:
@@ -74,6 +75,7 @@ class GuardedFault(Fault):
         if self._breaks and injection.targets != targets:  # it also hits the nodes that share their machine
             self._hold_quorum(injection.targets, unhealthy)
             await self._verify(injection.targets)
+        await self._require_candidate(injection, view)
         return injection
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -100,6 +102,26 @@ class GuardedFault(Fault):
         for target in injection.targets:
             if self._breaks and target in broken:
                 broken.remove(target)
+
+    async def _require_candidate(self, injection: Injection, view: ClusterView) -> None:
+        """Raise UnavailableError unless a standby could take over. One that fails the test counts as down."""
+        targets = set(injection.targets)
+        if targets and view.primary not in targets and targets <= set(self._cluster.machines.broken):
+            return  # these nodes already count as down
+        found = await find_candidates(self._cluster, view)
+        # A fault on every node, which limits.nodes must allow, is not meant to leave a candidate.
+        needs_survivor = (
+            self._breaks and view.primary in targets and any(node.name not in targets for node in view.nodes)
+        )
+        named = injection.params.get("to") if self.name == "switchover" else None
+        if reason := found.refusal(None if named is None else str(named), targets if needs_survivor else ()):
+            raise NoCandidateError(f"cannot inject the fault {self.name}: {reason}")
+        if self._breaks:
+            try:
+                self._hold_quorum(injection.targets, list(found.failed))
+            except UnavailableError as error:
+                reasons = (f"{name} {why}" for name, why in found.failed.items())
+                raise NoCandidateError("; ".join((error.message, *reasons))) from None
 
     async def _verify(self, targets: Sequence[str]) -> None:
         """Verify the targets, and their machines if the fault uses them. One that is broken was verified before."""

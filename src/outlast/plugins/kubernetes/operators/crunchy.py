@@ -97,6 +97,7 @@ def _settings(resource: Mapping[str, Any]) -> Mapping[str, Any] | None:
 class CrunchyManager(ResourceManager):
     """Enables switchovers in the spec and sets the annotation, then takes both back, also if Outlast dies."""
 
+    checks_lag = True
     kind = Crunchy()
     system_id_path = "status.patroni.systemIdentifier"
 

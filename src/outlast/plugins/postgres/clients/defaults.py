@@ -48,7 +48,7 @@ def rendered_clients(workload: WorkloadSpec, dsn: str) -> RenderedSettings:
         values = {"connect_timeout": str(conninfo_to_dict(config.dsn).get("connect_timeout", 0))}
     else:
         options = conninfo_to_dict(endpoints(config).hosts[0].conninfo.decode())
-        values = {name: str(value) for name, value in options.items()}
+        values = {name: str(value) for name, value in options.items() if name != "client_encoding"}
         values["connect_timeout"] = f"{config.connect_timeout_s:g}s"
         values["query_timeout"] = f"{config.query_timeout_s:g}s"
         values["tcp_user_timeout"] += "ms"

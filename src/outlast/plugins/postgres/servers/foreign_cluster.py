@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
 from outlast.errors import ClusterError
@@ -22,6 +22,8 @@ from outlast.systems.base import ClusterView, NodeView, Role
 
 RATE_LOOK_S: Final = 0.5
 RETAINED_BYTES_MAX: Final = 1024**3
+_CATCHUP_BYTES: Final = 16 * 1024**2
+"""Servers are not read at the same instant, so a smaller gap does not show that a standby is behind."""
 HIDDEN: Final = "not visible to this user"
 
 
@@ -109,12 +111,12 @@ def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Surv
 def as_view(cluster: ForeignCluster, members: Collection[str] | None = None) -> ClusterView:
     """Return what a look amounts to for any user, to whom servers may not tell how they replicate.
 
-    A standby that was asked and answers is well as far as can be seen. One of which a primary only says that there is
-    one is left out: it is one of those that were asked, or a stranger; nothing can be waited for that is never shown.
+    A standby whose state is unknown is not healthy. A hidden row of pg_stat_replication is left out, because it may
+    belong to any of the servers that were asked.
     members: the names of those that count, None for all.
     """
     nodes = tuple(
-        replace(node, healthy=True) if node.state == HIDDEN else node
+        node
         for node in cluster.nodes
         if (node.port or node.state != HIDDEN) and (members is None or node.name in members)
     )
@@ -146,32 +148,78 @@ def _nodes(
                 name, Role.STANDBY, sighting.host, sighting.port, None, "unreachable", False
             )
             continue
-        standby = _told_of(sighting, sighting.survey, left)
+        standby = _told_of(sighting, sighting.survey, left, seen)
         if standby is not None:
             left.remove(standby)
         name = _name(sighting, sighting.survey)
         if not sighting.name and standby is not None and standby.name not in nodes:
             name = standby.name
         name = sighting.place if name in nodes else name
-        nodes[name] = _reached(name, sighting, sighting.survey, standby, newest)
+        nodes[name] = _reached(name, sighting, sighting.survey, standby, newest, seen)
     for standby in left:
         if standby.name not in nodes:
             nodes[standby.name] = _only_told(standby, newest)
     return tuple(nodes.values())
 
 
-def _told_of(sighting: ServerSighting, facts: Survey, told: Sequence[SeenStandby]) -> SeenStandby | None:
+def _told_of(
+    sighting: ServerSighting, facts: Survey, told: Sequence[SeenStandby], seen: Sequence[ServerSighting]
+) -> SeenStandby | None:
     """Return what its primary says of a server: known by its slot, else by its name or address when only one has it."""
-    if not facts.view.in_recovery:
+    if not _may_stream(facts):
         return None
+    others = [
+        (one.host, one.survey)
+        for one in seen
+        if one is not sighting and one.survey and _may_stream(one.survey)
+    ]
+    has_own_name = all(other.calls_itself != facts.calls_itself for _host, other in others)
+    has_own_address = all(host != sighting.host for host, _other in others)
+    if facts.slot is not None:
+        told = [standby for standby in told if standby.slot in (None, facts.slot)]
     for matches in (
         [standby for standby in told if standby.slot is not None and standby.slot == facts.slot],
-        [standby for standby in told if standby.name == facts.calls_itself],
-        [standby for standby in told if standby.address == sighting.host],
+        [standby for standby in told if has_own_name and standby.name == facts.calls_itself],
+        [standby for standby in told if has_own_address and standby.address == sighting.host],
     ):
         if len(matches) == 1:
             return matches[0]
     return None
+
+
+def _has_receiver(facts: Survey) -> bool:
+    """Every user sees a row in pg_stat_wal_receiver, once the receiver has connected."""
+    return facts.receiver is not None or facts.upstream is not None
+
+
+def _may_stream(facts: Survey) -> bool:
+    return facts.view.in_recovery and (_has_receiver(facts) or RECEIVER in facts.refused)
+
+
+def _standby_state(
+    facts: Survey, told: SeenStandby | None, primary: Survey | None, seen: Sequence[ServerSighting]
+) -> str:
+    """Return "streaming" only if there is evidence of it."""
+    if facts.paused:
+        return "replay paused"
+    if not _may_stream(facts):
+        return "not streaming"
+    if told is not None and told.state:
+        return told.state
+    if told is None and not _has_receiver(facts):
+        return HIDDEN
+    if primary is not None:
+        held = max(facts.received, facts.view.lsn)
+        behind = primary.received - held if held else 0
+        surveys = [one.survey for one in seen if one.survey]
+        # A receiver that hangs, or is cut off, outlives its sender.
+        lacks_sender = sum(len(one.standbys) for one in surveys) < sum(map(_has_receiver, surveys))
+        # A standby that is not attached may feed several that are, so a lack alone proves nothing.
+        if REPLICATION not in primary.refused and lacks_sender and (behind > 0 or not primary.standbys):
+            return "not confirmed by the primary"
+        if behind > _CATCHUP_BYTES:
+            return "catchup"
+    return facts.receiver or "streaming"
 
 
 def _reached(
@@ -180,16 +228,14 @@ def _reached(
     facts: Survey,
     told: SeenStandby | None,
     newest: tuple[ServerSighting, Survey] | None,
+    seen: Sequence[ServerSighting],
 ) -> NodeView:
     if not facts.view.in_recovery:
         state, healthy = "running", newest is not None and facts is newest[1]
         role = Role.PRIMARY
     else:
         role = Role.STANDBY
-        is_shown = facts.sees_all and RECEIVER not in facts.refused
-        own = "streaming" if facts.upstream else "not streaming" if is_shown else HIDDEN
-        state = (told.state if told else None) or own
-        state = "replay paused" if facts.paused else state
+        state = _standby_state(facts, told, newest[1] if newest else None, seen)
         healthy = state == "streaming"
     return NodeView(
         name,

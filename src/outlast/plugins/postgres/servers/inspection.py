@@ -116,7 +116,8 @@ class Survey:
     standby follows, None when it does not say; slot: the one it uses there; calls_itself: its application_name there,
     as far as it is shown; replayed_ago_s: age of the last replayed commit; sees_all: whether this user is shown other
     users' replication; consumers: clients that stream WAL and cannot be promoted; refused: functions and views that
-    this user may not use; system_id is "" and received 0 where they are refused.
+    this user may not use; system_id is "" and received 0 where they are refused; receiver: the status of its WAL
+    receiver, "" if that is connected and its status is hidden, None if none is shown.
     """
 
     view: ServerView
@@ -135,6 +136,7 @@ class Survey:
     own_commit: tuple[str, ...]
     consumers: tuple[SeenStandby, ...] = ()
     refused: frozenset[str] = frozenset()
+    receiver: str | None = None
 
 
 async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
@@ -167,6 +169,7 @@ async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
             standbys=tuple(one for one in senders if one.kind not in CONSUMERS),
             consumers=tuple(one for one in senders if one.kind in CONSUMERS),
             refused=refused,
+            receiver=(receivers[0][0].get("status") or "") if receivers else None,
             slots=tuple(_slot(*row) for row in await allowed_rows(connection, _SLOTS)),
             settings=dict(await _rows(connection, _SETTINGS, (list(SETTINGS),))),
             own_commit=tuple(

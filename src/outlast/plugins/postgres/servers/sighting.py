@@ -13,6 +13,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.errors import ConfigError
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import per_host
 from outlast.plugins.postgres.servers.inspection import Survey, survey
 
@@ -44,6 +45,8 @@ def servers_of(dsn: str, key: str = "--dsn") -> list[dict[str, str]]:
     """
     try:
         given = {key: str(value) for key, value in conninfo_to_dict(dsn).items() if value is not None}
+    except UnicodeError:
+        raise ConfigError("must be valid UTF-8", key=key) from None
     except psycopg.Error:
         hint = "use `host=A,B port=5432 dbname=postgres user=U` or `postgresql://U@A,B/postgres`"
         raise ConfigError("not a valid libpq connection string", key=key, hint=hint) from None
@@ -97,9 +100,7 @@ async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
     }
     try:
         async with asyncio.timeout(LOOK_TIMEOUT_S):
-            connection = await psycopg.AsyncConnection.connect(
-                make_conninfo("", **settings), prepare_threshold=None
-            )
+            connection = await open_connection(make_conninfo("", **settings), prepare_threshold=None)
             try:
                 return ServerSighting(host, port, await survey(connection), name=name)
             finally:

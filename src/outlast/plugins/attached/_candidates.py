@@ -1,0 +1,149 @@
+"""Proves that standbys are streaming and caught up, before anything disrupts an attached cluster.
+
+Statistics are not proof: most are hidden without pg_monitor, and on an idle primary a standby that has stopped
+receiving shows no lag. So the primary commits an empty transaction, and a standby must replay it. Any user can do that.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from typing import Any, Final, Protocol, runtime_checkable
+
+import psycopg
+
+from outlast.clock import now_ns
+from outlast.errors import UnavailableError
+from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
+from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast.systems.base import ClusterView
+
+REPLAY_S: Final = 5.0
+HINT: Final = "check outlast status; repair replication, or attach the missing standbys"
+_POLL_S: Final = 0.02
+_BEFORE: Final = (
+    "SELECT txid_snapshot_xmax(txid_current_snapshot()), current_setting('recovery_min_apply_delay') <> '0'"
+)
+
+
+@runtime_checkable
+class ExcludesNodes(Protocol):
+    """A manager that can be configured never to promote a node."""
+
+    async def never_promoted(self) -> Collection[str]:
+        """Return those nodes. Raises OSError or psycopg.Error when it does not answer."""
+        ...
+
+
+class NoCandidateError(UnavailableError):
+    """No standby could take over. The action was not started."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, hint=HINT)
+        self.is_skippable = False  # a suite would skip every drill, and pass
+
+
+@dataclass(slots=True)
+class Candidates:
+    """The standbys of a cluster at one moment.
+
+    Attributes:
+        proven: Those that could take over, synchronous ones first.
+        failed: Why each unhealthy standby could not.
+        excluded: Why each of the others is not meant to.
+        barred: The nodes that the manager never promotes.
+    """
+
+    proven: list[str] = field(default_factory=list)
+    failed: dict[str, str] = field(default_factory=dict)
+    excluded: dict[str, str] = field(default_factory=dict)
+    barred: set[str] = field(default_factory=set)
+
+    @property
+    def is_any_choice_safe(self) -> bool:
+        """Whether every standby that the manager might promote is proven."""
+        return self.failed.keys() | self.excluded.keys() <= self.barred
+
+    def refusal(self, target: str | None = None, hit: Collection[str] = ()) -> str:
+        """Return why the target, or else no standby, could take over; "" if it could. hit: a fault's targets."""
+        if any(target in (None, name) and name not in hit for name in self.proven):
+            return ""
+        reasons = dict.fromkeys(self.proven, "would be affected too") | self.excluded | self.failed
+        if target is not None:
+            return f"{target} {reasons.get(target, 'is not an attached standby')}"
+        listed = "; ".join(f"{name} {reason}" for name, reason in sorted(reasons.items()))
+        return f"no failover candidate is streaming and caught up ({listed or 'no standby is attached'})"
+
+
+async def find_candidates(cluster: AttachedServers, view: ClusterView) -> Candidates:
+    """Test the standbys of a view that was just taken. Waits up to REPLAY_S for one that is behind."""
+    found = Candidates()
+
+    async def test(name: str, primary: str) -> None:
+        try:
+            await _test(cluster, primary, name, found)
+        except (psycopg.Error, OSError) as error:
+            found.failed[name] = f"could not be checked: {one_line(error)}"
+
+    tests = []
+    for node in view.nodes:
+        if node.name == view.primary:
+            continue
+        if node.name in cluster.machines.broken:
+            found.failed[node.name] = "has a fault that is not healed yet"
+        elif not node.healthy:
+            found.failed[node.name] = f"is unhealthy (state: {node.state})"
+        elif view.primary is None:
+            found.excluded[node.name] = "has no reachable primary"
+        else:
+            tests.append(test(node.name, view.primary))
+    await asyncio.gather(_exclude(cluster, found), *tests)
+    found.proven = sorted(
+        set(found.proven) - found.excluded.keys(),
+        key=lambda name: (view.node(name).sync not in WAITED_FOR, name),
+    )
+    return found
+
+
+async def _exclude(cluster: AttachedServers, found: Candidates) -> None:
+    for manager in cluster.witnesses:
+        if isinstance(manager, ExcludesNodes):
+            with contextlib.suppress(psycopg.Error, OSError):  # faults do not require access to the manager
+                found.barred.update(await manager.never_promoted())
+    found.excluded |= dict.fromkeys(found.barred, "is configured never to be promoted")
+
+
+async def _test(cluster: AttachedServers, primary: str, name: str, found: Candidates) -> None:
+    async with await cluster.connect(name, timeout_s=scaled(REPLAY_S)) as standby:
+        first_unseen, is_delayed = await _row(standby, _BEFORE)
+        if is_delayed:
+            found.excluded[name] = "delays replay with recovery_min_apply_delay"
+            return
+        async with await cluster.connect(primary, timeout_s=scaled(REPLAY_S)) as connection:
+            (transaction,) = await _row(connection, "SELECT txid_current()")
+        if transaction < first_unseen:
+            found.failed[name] = f"has transactions that {primary} does not have"
+            return
+        replayed = (
+            f"SELECT pg_is_in_recovery() AND txid_visible_in_snapshot({transaction}, txid_current_snapshot())"
+        )
+        deadline = scaled_deadline_ns(REPLAY_S)
+        while True:
+            is_last = now_ns() > deadline
+            if await _row(standby, replayed) == (True,):
+                found.proven.append(name)
+                return
+            if is_last:
+                found.failed[name] = f"did not replay a new transaction from {primary} within {REPLAY_S:g} s"
+                return
+            await asyncio.sleep(_POLL_S)
+
+
+async def _row(connection: Connection, query: str) -> tuple[Any, ...]:
+    (row,) = await fetch_within(connection, query, scaled(REPLAY_S))
+    return row

@@ -1,0 +1,63 @@
+"""Connections that work whatever the database's encoding and DateStyle, and whatever PGCLIENTENCODING says.
+
+The server is never asked to convert text. Role names, database names and settings are shared by all databases, so
+their bytes need not be valid in this one's encoding, and a failed conversion would fail the whole query.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Final
+
+import psycopg
+from psycopg import sql
+from psycopg.abc import Buffer
+from psycopg.adapt import Loader
+
+from outlast.pace import scaled
+from outlast.plugins.postgres.servers.views import Connection, within
+
+_SET_TIMEOUT_S: Final = 3.0
+_WITHOUT_CODEC: Final = ("EUC_TW",)
+_UNKNOWN_TYPE: Final = 0
+
+
+class _TextLoader(Loader):
+    def load(self, data: Buffer) -> Any:
+        try:
+            return str(data, "utf-8")
+        except UnicodeDecodeError:
+            return str(data, self.connection.info.encoding if self.connection else "ascii", "replace")
+
+
+class _JsonLoader(_TextLoader):
+    def load(self, data: Buffer) -> Any:
+        return json.loads(super().load(data))
+
+
+async def open_connection(dsn: str, *, autocommit: bool = False, **params: Any) -> Connection:
+    """Connect as psycopg does. Text is always returned as str. Raises psycopg.Error."""
+    connection = await psycopg.AsyncConnection.connect(dsn, autocommit=True, client_encoding="UTF8", **params)
+    for name in (_UNKNOWN_TYPE, "text", "name", "varchar", "bpchar", '"char"'):
+        connection.adapters.register_loader(name, _TextLoader)
+    for name in ("json", "jsonb"):
+        connection.adapters.register_loader(name, _JsonLoader)
+    try:
+        await within(connection, _adjust(connection), scaled(_SET_TIMEOUT_S))
+        await connection.set_autocommit(autocommit)
+    except BaseException as error:
+        await connection.close()
+        if isinstance(error, TimeoutError):
+            raise psycopg.OperationalError(str(error)) from error
+        raise
+    return connection
+
+
+async def _adjust(connection: Connection) -> None:
+    """Send nothing to a server with the usual settings. PgBouncer keeps both settings for each client."""
+    encoding = connection.info.parameter_status("server_encoding") or "UTF8"
+    if not (connection.info.parameter_status("DateStyle") or "ISO").startswith("ISO"):
+        await connection.execute("SET DateStyle = ISO")  # psycopg parses timestamps in no other style
+    if encoding != "UTF8":
+        wanted = "SQL_ASCII" if encoding in _WITHOUT_CODEC else encoding
+        await connection.execute(sql.SQL("SET client_encoding = {}").format(wanted))
