@@ -29,7 +29,7 @@ from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs, require_sound_route
-from outlast.systems.safety import within_limits
+from outlast.systems.safety import GuardsFaults, within_limits
 from outlast.systems.wait import wait_for, wait_until_ready
 
 SEEN_TIMEOUT_S: Final = 3.0
@@ -90,7 +90,10 @@ class ClusterSubject(Subject):
         """Wait until the cluster is healthy, and observe it for a with block."""
         self.request.say("waiting for a healthy cluster")
         async with self.watch.running():
-            await wait_until_ready(self.cluster, unscaled(self.prepared.drill.settle_s))
+            settle_s = self.prepared.drill.settle_s
+            if isinstance(self.cluster, GuardsFaults) and (missing := (await self.cluster.view()).missing):
+                self.request.say(f"{missing}; refusing to start unless that changes within {settle_s:g} s")
+            await wait_until_ready(self.cluster, unscaled(settle_s))
             async with self.observer.running():
                 yield
 
