@@ -139,7 +139,9 @@ async def test_patroni_is_found_over_https_and_its_clone_is_never_acted_on() -> 
         written["allow"] = ["load", "switchover", "faults=process_pause"]
         await check_refusals(db1, written)
 
-        written["nodes"] = [node | {"via": ["env"]} for node in written["nodes"] if node["name"] == "db1"]
+        written["nodes"] = [
+            node | {"via": ["env"]} if node["name"] == "db1" else node for node in written["nodes"]
+        ]
         await run_outlast(db1, "attach", write_json(db1.folder / "one.json", written))
         await check_pause(db1)
 

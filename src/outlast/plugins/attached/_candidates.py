@@ -49,7 +49,7 @@ class NoCandidateError(UnavailableError):
 
 
 @dataclass(slots=True)
-class Candidates:
+class FailoverCandidates:
     """The standbys of a cluster at one moment.
 
     Attributes:
@@ -80,9 +80,9 @@ class Candidates:
         return f"no failover candidate is streaming and caught up ({listed or 'no standby is attached'})"
 
 
-async def find_candidates(cluster: AttachedServers, view: ClusterView) -> Candidates:
+async def find_candidates(cluster: AttachedServers, view: ClusterView) -> FailoverCandidates:
     """Test the standbys of a view that was just taken. Waits up to REPLAY_S for one that is behind."""
-    found = Candidates()
+    found = FailoverCandidates()
 
     async def test(name: str, primary: str) -> None:
         try:
@@ -110,7 +110,7 @@ async def find_candidates(cluster: AttachedServers, view: ClusterView) -> Candid
     return found
 
 
-async def _exclude(cluster: AttachedServers, found: Candidates) -> None:
+async def _exclude(cluster: AttachedServers, found: FailoverCandidates) -> None:
     for manager in cluster.witnesses:
         if isinstance(manager, ExcludesNodes):
             with contextlib.suppress(psycopg.Error, OSError):  # faults do not require access to the manager
@@ -118,7 +118,7 @@ async def _exclude(cluster: AttachedServers, found: Candidates) -> None:
     found.excluded |= dict.fromkeys(found.barred, "is configured never to be promoted")
 
 
-async def _test(cluster: AttachedServers, primary: str, name: str, found: Candidates) -> None:
+async def _test(cluster: AttachedServers, primary: str, name: str, found: FailoverCandidates) -> None:
     async with await cluster.connect(name, timeout_s=scaled(REPLAY_S)) as standby:
         first_unseen, is_delayed = await _row(standby, _BEFORE)
         if is_delayed:

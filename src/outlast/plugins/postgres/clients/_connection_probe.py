@@ -150,7 +150,7 @@ class _Probe:
         attempt.sessions += sessions
         for session in sessions:
             if session.pgconn.status == pq.ConnStatus.BAD:
-                self._close(attempt, session, "refused", session.pgconn.get_error_message())
+                self._close(attempt, session, "refused", session.pgconn.get_error_message("utf-8"))
 
     def _serve(self) -> None:
         """Wait until a socket is ready or the next attempt is due, and advance the sessions that are ready."""
@@ -170,7 +170,7 @@ class _Probe:
     def _log_in(self, attempt: _Attempt, session: _Session) -> None:
         status = self._connect_poll(session.pgconn)
         if status == pq.PollingStatus.FAILED:
-            self._close(attempt, session, "refused", session.pgconn.get_error_message())
+            self._close(attempt, session, "refused", session.pgconn.get_error_message("utf-8"))
         elif now_ns() - attempt.start_ns > self._login_ns:
             self._close(
                 attempt, session, "unanswered", f"no connection within {self._login_ns / NS_PER_S:g} s"

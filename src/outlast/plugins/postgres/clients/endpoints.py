@@ -53,7 +53,7 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
         raise ConfigError(str(error), key="dsn") from error
     common = {
         "application_name": "outlast",
-        "client_encoding": "UTF8",
+        "client_encoding": "",  # the database's own, whatever PGCLIENTENCODING says
         "gssencmode": "disable",
         "tcp_user_timeout": str(math.ceil(config.tcp_user_timeout_s * 1000)),
         **({"passfile": config.passfile} if config.passfile else {}),

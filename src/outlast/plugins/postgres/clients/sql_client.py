@@ -253,7 +253,7 @@ class SqlClient:
 
     def _message(self) -> str:
         assert self.pgconn is not None
-        return self.pgconn.get_error_message() or "cannot connect"
+        return self.pgconn.get_error_message("utf-8") or "cannot connect"
 
     def _watch(self, events: int) -> None:
         """Wait for events of the connection's socket, which libpq may change while it connects."""

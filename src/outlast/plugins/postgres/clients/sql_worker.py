@@ -320,7 +320,7 @@ class SqlWorker:
             client.pgconn.is_busy()  # parses it
             if client.pgconn.status == pq.ConnStatus.OK:
                 return
-            reason = client.pgconn.get_error_message()
+            reason = client.pgconn.get_error_message("utf-8")
         except OperationalError as error:
             reason = str(error)
         if client.state is _IDLE:

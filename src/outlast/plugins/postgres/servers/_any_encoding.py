@@ -18,7 +18,7 @@ from outlast.pace import scaled
 from outlast.plugins.postgres.servers.views import Connection, within
 
 _SET_TIMEOUT_S: Final = 3.0
-_WITHOUT_CODEC: Final = ("EUC_TW",)
+_WITHOUT_CODEC: Final = ("EUC_TW", "MULE_INTERNAL")
 _UNKNOWN_TYPE: Final = 0
 
 
@@ -37,7 +37,13 @@ class _JsonLoader(_TextLoader):
 
 async def open_connection(dsn: str, *, autocommit: bool = False, **params: Any) -> Connection:
     """Connect as psycopg does. Text is always returned as str. Raises psycopg.Error."""
-    connection = await psycopg.AsyncConnection.connect(dsn, autocommit=True, client_encoding="UTF8", **params)
+    # An empty value overrides PGCLIENTENCODING and selects the database's encoding.
+    connection = await psycopg.AsyncConnection.connect(dsn, autocommit=True, client_encoding="", **params)
+    if _reported(connection, b"client_encoding") in _WITHOUT_CODEC:
+        await connection.close()
+        connection = await psycopg.AsyncConnection.connect(
+            dsn, autocommit=True, client_encoding="SQL_ASCII", **params
+        )
     for name in (_UNKNOWN_TYPE, "text", "name", "varchar", "bpchar", '"char"'):
         connection.adapters.register_loader(name, _TextLoader)
     for name in ("json", "jsonb"):
@@ -55,9 +61,12 @@ async def open_connection(dsn: str, *, autocommit: bool = False, **params: Any) 
 
 async def _adjust(connection: Connection) -> None:
     """Send nothing to a server with the usual settings. PgBouncer keeps both settings for each client."""
-    encoding = connection.info.parameter_status("server_encoding") or "UTF8"
-    if not (connection.info.parameter_status("DateStyle") or "ISO").startswith("ISO"):
+    encoding = _reported(connection, b"server_encoding")
+    if not (_reported(connection, b"DateStyle") or "ISO").startswith("ISO"):
         await connection.execute("SET DateStyle = ISO")  # psycopg parses timestamps in no other style
-    if encoding != "UTF8":
-        wanted = "SQL_ASCII" if encoding in _WITHOUT_CODEC else encoding
-        await connection.execute(sql.SQL("SET client_encoding = {}").format(wanted))
+    if encoding not in ("", _reported(connection, b"client_encoding"), *_WITHOUT_CODEC):
+        await connection.execute(sql.SQL("SET client_encoding = {}").format(encoding))
+
+
+def _reported(connection: Connection, name: bytes) -> str:
+    return (connection.pgconn.parameter_status(name) or b"").decode()
