@@ -139,9 +139,12 @@ async def test_patroni_is_found_over_https_and_its_clone_is_never_acted_on() -> 
         written["allow"] = ["load", "switchover", "faults=process_pause"]
         await check_refusals(db1, written)
 
-        written["nodes"] = [
-            node | {"via": ["env"]} if node["name"] == "db1" else node for node in written["nodes"]
-        ]
+        written["nodes"] = [node | {"via": ["env"]} for node in written["nodes"] if node["name"] == "db1"]
+        # A fault requires a standby, and access to the machine of every attached node.
+        copy = f"{BIN}/pg_basebackup -d '{DSN}' -D spare -R -c fast -N"
+        await start_as_postgres(db1, "spare", f"{copy}; exec {BIN}/postgres -D spare -p 5434")
+        await wait_for_answer(db1, f"{DSN} port=5434", "SELECT status FROM pg_stat_wal_receiver", "streaming")
+        written["nodes"].append({"name": "spare", "host": DB1, "port": 5434, "via": ["env"]})
         await run_outlast(db1, "attach", write_json(db1.folder / "one.json", written))
         await check_pause(db1)
 
