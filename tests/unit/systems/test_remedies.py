@@ -127,3 +127,20 @@ def test_a_lease_is_not_offered_beside_the_users_own_failover_command() -> None:
 
     assert system("pgpool").remedies(spec, two) == ()
     assert "failover_command" in system("pgpool").advice(spec, two)
+
+
+def test_patronis_quorum_commit_is_never_offered_and_is_kept_only_with_a_warning() -> None:
+    patroni, spec = system("patroni"), load_cluster("patroni", ["sync=on"])
+    faster = patroni.remedies(spec, symptom(spec, "standby-power-off", SLOW, rto_s=20))
+    assert faster and not any("sync" in one.settings for one in faster)
+
+    spec = load_cluster("patroni", ["sync=quorum"])
+    safer = patroni.remedies(spec, symptom(spec, "primary-partition", LOST))
+    assert [one.settings for one in safer if "can still lose" not in one.cost] == [{"sync": "on"}]
+
+
+def test_keeping_wal_is_tried_before_erasing_a_data_directory() -> None:
+    spec = load_cluster("patroni")
+    settings = first(spec, "primary-partition", FindingKind.NO_REJOIN, causes=("rewind-failed",))
+
+    assert settings == {"postgresql.parameters.wal_keep_size": "1GB"}

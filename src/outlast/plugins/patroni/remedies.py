@@ -22,10 +22,25 @@ FASTEST: Final = settings.TIMINGS["fast"]
 ELECTION_S: Final = 2
 """A candidate waits this long for the dead leader's REST API, so no outage is shorter than ttl plus this."""
 DEFAULT_LAG_BYTES: Final = 1_048_576
+_SLOT_RISK: Final = "That can fill its disk unless you set max_slot_wal_keep_size."
+_QUORUM_RISK: Final = (
+    "Patroni's quorum commit can still lose committed writes: see the drills quorum-stale-standby and "
+    "quorum-second-failover."
+)
 
 
 class PatroniRemedies(RemedyCatalog):
     """Adds the watchdog, the failsafe mode, the timing and pg_rewind."""
+
+    def remedies(self) -> tuple[Remedy, ...]:
+        """Name the known losses of quorum commit beside each fix for data loss that keeps it."""
+        is_exposed = self.mode.is_quorum and self.symptom.kind is FindingKind.LOST_WRITES
+        return tuple(
+            Remedy(one.settings, f"{one.cost} {_QUORUM_RISK}")
+            if is_exposed and "sync" not in one.settings
+            else one
+            for one in super().remedies()
+        )
 
     def for_lost_writes(self) -> Iterator[Remedy]:
         """Yield synchronous replication first, unless the cluster has it and its Patroni was away."""
@@ -39,6 +54,8 @@ class PatroniRemedies(RemedyCatalog):
             yield together(*strict)
             if fences and self._hits_manager():
                 yield together(*strict, *fences)
+        if self.mode.is_quorum:
+            yield together(*durable, self._no_quorum())
         if self.mode.is_synchronous and self.mode.count < self.mode.standbys:
             yield together(*durable, self.more_sync_standbys())
 
@@ -70,10 +87,10 @@ class PatroniRemedies(RemedyCatalog):
     def for_no_rejoin(self) -> Iterator[Remedy]:
         """Yield pg_rewind, slots, and a new clone as the last resort."""
         if self.is_caused_by("member-slot-dropped"):
-            cost = "The primary retains WAL for an absent member for that long, up to max_slot_wal_keep_size."
+            cost = f"The primary retains WAL for an absent member for that long. {_SLOT_RISK}"
             yield Remedy({"patroni.member_slots_ttl": max(1800, 2 * math.ceil(self.longest_fault_s()))}, cost)
         if self.is_caused_by("wal-removed") and not postgresql_setting(self.spec, "use_slots"):
-            cost = "The primary retains WAL for a standby that is down, up to max_slot_wal_keep_size."
+            cost = f"The primary retains WAL for a standby that is down. {_SLOT_RISK}"
             yield Remedy({"patroni.postgresql.use_slots": True}, cost)
         if self.is_caused_by("wal-removed", "member-slot-dropped", "slot-invalidated"):
             yield from super().for_no_rejoin()
@@ -83,9 +100,14 @@ class PatroniRemedies(RemedyCatalog):
             rewind.insert(0, Remedy({"patroni.postgresql.use_pg_rewind": True}, cost))
         if rewind:
             yield together(*rewind)
+        if "rewind-failed" in self.symptom.causes and self._amount("wal_keep_size", "0", "MB") < 2**30:
+            yield together(*rewind, self._keep_wal())  # pg_rewind reads back to the last common checkpoint
+        if self.is_caused_by("rewind-failed-disk-full"):
+            return
         clone = Remedy(
             {"patroni.postgresql.remove_data_directory_on_rewind_failure": True},
-            "A node that cannot be rewound is erased and cloned again, which takes as long as a base backup.",
+            "Whenever pg_rewind fails, Patroni erases the data directory, so writes that exist only there are lost "
+            "for good. Cloning the node again takes as long as a base backup.",
         )
         yield together(*rewind, clone)
 
@@ -106,11 +128,9 @@ class PatroniRemedies(RemedyCatalog):
         retry_timeout = math.ceil(self.longest_fault_s()) + 5
         if retry_timeout > now.retry_timeout and not self.hits("recovery_conflict"):
             ttl = max(now.ttl, now.loop_wait + 2 * retry_timeout)
-            cost = (
-                f"A failover takes {ttl - now.ttl} s longer."
-                if ttl > now.ttl
-                else f"A partitioned primary keeps accepting writes for {retry_timeout - now.retry_timeout} s longer."
-            )
+            cost = f"A failover takes {ttl - now.ttl} s longer. " if ttl > now.ttl else ""
+            cost += f"A partitioned primary keeps accepting writes for {retry_timeout - now.retry_timeout} s longer"
+            cost += "." if self.mode.waits else ", and a failover loses them."
             yield self._timing(settings.PatroniTiming(ttl, now.loop_wait, retry_timeout), cost)
 
     def advice(self) -> str:
@@ -158,22 +178,20 @@ class PatroniRemedies(RemedyCatalog):
                 f"A primary that stalls for {ttl - wait} s (currently {now.ttl - now.loop_wait} s) may be replaced. "
                 f"A primary that cannot reach etcd for {retry_timeout} s demotes itself."
             )
+            if not self.mode.waits:
+                cost += " Each extra failover can lose committed writes."
+            if self.spec.watchdog:
+                cost += f" The watchdog resets the primary's host after {ttl - settings.WATCHDOG_MARGIN_S} s."
             if (ttl, wait) != (now.ttl, now.loop_wait):
                 yield self._timing(settings.PatroniTiming(ttl, wait, retry_timeout), cost)
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Patroni replaces a synchronous standby when its member key expires or its connection times out."""
+        """Patroni replaces a synchronous standby when its member key expires or its connection times out.
+
+        Quorum commit would avoid the wait, but it can lose committed writes, even with a watchdog.
+        """
         yield from self.faster_failover()
         yield from self.shorter_sender_timeout()
-        if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
-            # Quorum commit without a watchdog can lose writes: the drill quorum-orphan.
-            strict = {"sync_strict": True} if self.mode.is_strict else {}
-            quorum = Remedy(
-                {"sync": "quorum", **strict, **self._restated("synchronous_mode", "quorum")},
-                "A failover requires responses from enough standbys to identify the latest commit. Quorum commit "
-                "requires Patroni 4.",
-            )
-            yield together(quorum, *self.fences())
 
     def sync_on(self) -> Remedy:
         """Return synchronous_mode, which Patroni suspends while no standby is left."""
@@ -181,7 +199,8 @@ class PatroniRemedies(RemedyCatalog):
         return Remedy(
             {"sync": "on", **self._restated("synchronous_mode", True)},
             "Each commit waits for a round trip to a standby. If that standby fails, writes pause for up to "
-            f"about {pause_s} s.",
+            f"about {pause_s} s. While there is no synchronous standby, commits are unprotected and Patroni does not "
+            "fail over.",
         )
 
     def more_sync_standbys(self) -> Remedy:
@@ -208,6 +227,12 @@ class PatroniRemedies(RemedyCatalog):
         change |= self._restated("synchronous_mode_strict", True)
         return Remedy(change, f"{waits}Writes stop when no standby is available.")
 
+    def _no_quorum(self) -> Remedy:
+        return Remedy(
+            {"sync": "strict" if self.mode.is_strict else "on", **self._restated("synchronous_mode", True)},
+            "Commits wait for specific standbys. If one of them fails, writes pause until Patroni replaces it.",
+        )
+
     def _failsafe(self) -> Iterator[Remedy]:
         if not dynamic_settings(self.spec).get("failsafe_mode"):
             yield Remedy(
@@ -220,7 +245,11 @@ class PatroniRemedies(RemedyCatalog):
         return Remedy(
             {"patroni.primary_start_timeout": 0},
             "Every PostgreSQL crash triggers a failover"
-            + ("." if self.mode.waits else ", which can lose the latest writes."),
+            + (
+                "."
+                if self.mode.waits
+                else ", which can lose committed writes that a restart would have kept."
+            ),
         )
 
     def _candidate(self) -> Iterator[Remedy]:

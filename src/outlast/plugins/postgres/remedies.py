@@ -100,7 +100,10 @@ class RemedyCatalog:
                 "clients use."
             )
         if kind is FindingKind.NO_REJOIN:
-            return "Rebuild the node from a base backup of the primary."
+            return (
+                "Rebuild the node from a base backup of the primary. Copy its data directory first, because it may "
+                "hold writes that no other node has."
+            )
         if self.is_caused_by("clients-without-timeouts"):
             return "Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout."
         if kind is FindingKind.SLOW_RECOVERY and self.mode.blocks_without(1):
@@ -172,13 +175,13 @@ class RemedyCatalog:
             yield self.parameter(
                 "max_slot_wal_keep_size",
                 "10GB",
-                "The primary may retain up to 10 GB of WAL for a disconnected standby.",
+                "The primary may retain up to 10 GB of WAL for a disconnected standby, and stops if its disk fills.",
             )
         if (
             self.is_caused_by("wal-removed", "member-slot-dropped")
             and self._amount("wal_keep_size", "0", "MB") < 2**30
         ):
-            yield self.parameter("wal_keep_size", "1GB", "Every node retains an additional 1 GB of WAL.")
+            yield self._keep_wal()
         if not self.can_rewind():
             yield self.log_hints()
 
@@ -214,7 +217,8 @@ class RemedyCatalog:
         if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
             yield Remedy(
                 {"sync": "quorum"},
-                "Any standby can confirm a commit, so a safe failover has to compare the standbys' WAL positions.",
+                "Any standby can confirm a commit, so a failover loses committed writes unless it reaches every "
+                "standby and promotes the one with the most WAL.",
             )
         yield from self.shorter_sender_timeout()
 
@@ -263,7 +267,10 @@ class RemedyCatalog:
         """Yield the ``wal_sender_timeout`` with which the primary drops a dead standby within the RTO."""
         if self.mode.waits and self.mode.standbys > self.mode.count and self.symptom.rto_s:
             timeout_s = max(2, min(30, int(self.symptom.rto_s / 2)))
-            cost = f"A standby that is unresponsive for {timeout_s} s is disconnected and has to reconnect."
+            cost = (
+                f"A standby, backup or logical subscriber that is unresponsive for {timeout_s} s is disconnected "
+                "and has to reconnect."
+            )
             if not 0 < self._amount("wal_sender_timeout", "60s", "ms") <= timeout_s * 1000:
                 yield self.parameter("wal_sender_timeout", f"{timeout_s}s", cost)
 
@@ -273,6 +280,11 @@ class RemedyCatalog:
             cost = "A query on a standby is cancelled once it has blocked replay for 3 s."
             if not 0 <= self._amount("max_standby_streaming_delay", "30s", "ms") <= 3000:
                 yield self.parameter("max_standby_streaming_delay", "3s", cost)
+
+    def _keep_wal(self) -> Remedy:
+        return self.parameter(
+            "wal_keep_size", "1GB", "Every node retains 1 GB of WAL, and stops if its disk fills."
+        )
 
     def _amount(self, name: str, default: str, unit: str) -> float:
         """Return a parameter in bytes or milliseconds. unit: that of a bare number."""
@@ -288,7 +300,9 @@ class RemedyCatalog:
     def log_hints(self) -> Remedy:
         """Return the change that pg_rewind needs on a cluster without checksums."""
         return self.parameter(
-            "wal_log_hints", "on", "The servers write more WAL, and the change requires a restart."
+            "wal_log_hints",
+            "on",
+            "The servers write more WAL, and writes pause for the restart that the change requires.",
         )
 
     def faster_route(self) -> Iterator[Remedy]:
@@ -297,7 +311,7 @@ class RemedyCatalog:
             return
         haproxy = HAPROXY_SECTION.of(self.spec)
         if not haproxy.shutdown_sessions:
-            cost = "HAProxy closes a node's sessions whenever its health check fails."
+            cost = "HAProxy closes a node's sessions whenever it marks the node as down, even by mistake."
             yield Remedy({"haproxy.shutdown_sessions": True}, cost)
         if rise_s(haproxy) > 4 * rise_s(HaproxySpec()):
             checks = {"haproxy.inter": "1s", "haproxy.fastinter": "500ms", "haproxy.downinter": "500ms"}

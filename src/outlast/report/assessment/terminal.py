@@ -38,7 +38,7 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     for entry in entries:
         _finding(out, entry, verbose)
     if assessment.recommendation is not None:
-        _recommendation(out, assessment.recommendation, entries, verbose)
+        _recommendation(out, assessment.recommendation, verbose)
     _limits(out, assessment, verbose)
     out.line()
     out.prose(simulation_note(assessment))
@@ -67,11 +67,14 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
             _finding_line(entry), lead=(f"{entry.number}. ", "bold red" if entry.fails else "bold yellow")
         )
         remedy = entry.finding.remedy
+        if remedy and remedy.cost and entry.same_fix_as is None and not entry.is_recommendation:
+            out.field("Cost", sentence(remedy.cost))
         if remedy and remedy.verified and not entry.is_recommended and entry.same_fix_as is None:
             _changes(out, remedy.changes, verbose=False)
     if (recommended := assessment.recommendation) is not None:
         proof = "verified" if recommended.verified else "NOT verified in combination"
         out.heading(f"Recommended change: {', '.join(assignments(recommended.settings))} ({proof})")
+        out.field("Cost", sentence(recommended.cost))
         _changes(out, recommended.changes, verbose=False)
     omitted = {"unconfirmed finding": len(entries) - len(confirmed)}
     if assessment.verdict == "fail":
@@ -79,7 +82,7 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
     else:
         _limits(out, assessment, verbose=False)  # they explain an unknown verdict, and they qualify a pass
     more = [count(number, noun) for noun, number in omitted.items() if number]
-    more += ["the cause of each finding", "the cost of each fix"] if confirmed else []
+    more += ["the cause of each finding"] if confirmed else []
     out.line()
     out.prose(f"The full report lists {listed(more)}." if more else "")
     out.line(("Full report: ", "dim"), (f"outlast report {shlex.quote(reference)}", ""))
@@ -185,26 +188,13 @@ def _settings(out: Lines, label: str, remedy: TriedRemedy, unverified: str = "NO
     out.field(label, text, "green" if remedy.verified else "yellow")
 
 
-def _recommendation(out: Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
+def _recommendation(out: Lines, remedy: TriedRemedy, verbose: bool) -> None:
     out.heading("Recommended change")
     _settings(out, "Settings", remedy, "NOT verified in combination")
-    out.field("Cost", _combined_cost(remedy, entries))
+    out.field("Cost", sentence(remedy.cost))
     if verbose:
         out.command("Rerun", remedy.replay)
     _changes(out, remedy.changes, verbose)
-
-
-def _combined_cost(remedy: TriedRemedy, entries: Sequence[FindingEntry]) -> str:
-    """Return the recommendation's cost, or a reference to the findings that have printed all of it."""
-    rest, numbers = remedy.cost, []
-    for entry in entries:
-        own = entry.finding.remedy
-        if own and own.cost and own.cost in rest and not (entry.same_fix_as or entry.is_recommendation):
-            rest = rest.replace(own.cost, "")
-            numbers.append(str(entry.number))
-    if rest.strip() or not numbers:
-        return sentence(remedy.cost)
-    return f"See finding{'s' if len(numbers) > 1 else ''} {listed(numbers)}."
 
 
 def _changes(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:

@@ -314,3 +314,23 @@ async def test_a_new_conninfo_is_registered() -> None:
 async def test_pgpool_is_restarted_only_if_a_reload_is_not_enough(name: str, restarts: bool) -> None:
     (change,) = await changes({"pgpool.conf": "backend_hostname0 = 'a'\n"}, {f"pgpool.{name}": 7})
     assert ("disconnects" in change.steps[-1], "reload" in change.steps[-1]) == (restarts, not restarts)
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"patroni.yml": PATRONI},
+        {"pigsty.yml": PIGSTY},
+        {"main.yml": "patroni_ttl: 30\npatroni_watchdog_mode: 'off'\n"},
+        {"config.yml": "ttl: 30\nloop_wait: 10\n"},
+    ],
+)
+async def test_a_watchdog_needs_a_device_and_a_restart_instead_of_a_reload(files: dict[str, str]) -> None:
+    steps = "\n".join(step for one in await changes(files, {"watchdog": True}) for step in one.steps)
+    assert steps.index("(untested) On every node") < steps.index("systemctl restart patroni")
+    assert "systemctl reload" not in steps
+
+
+async def test_a_command_does_not_reset_synchronous_settings_that_the_remedy_leaves_alone() -> None:
+    (change,) = await changes({"patroni.yml": PATRONI}, {"sync": "on"})
+    assert change.steps[-1].endswith("patronictl edit-config -s synchronous_mode=true")

@@ -8,16 +8,20 @@ from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
+from outlast.plugins.patroni.editing._restarts import restart_postgresql
 from outlast.plugins.patroni.editing.files import (
     BOOTSTRAP_DCS,
     PatroniEditor,
+    _checks,
     dynamic_settings,
     node_settings,
     placed,
 )
 from outlast.plugins.patroni.importers.ansible import is_ini
 from outlast.plugins.patroni.importers.inventory import RENDERED
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast.plugins.postgres.editing.postgresql_conf import needs_restart
 from outlast.plugins.postgres.editing.yaml_text import mappings_in, with_values
 
 _WATCHDOG_MODE = ("watchdog", "mode")
@@ -53,8 +57,16 @@ class AutobaseEditor(ConfigEditor):
             yield {source.file: with_values(source.text, {(*root, *k): v for k, v in values.items()})}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Run the playbook."""
-        return ["Apply the change to the running cluster with Autobase's config_pgcluster.yml playbook."]
+        """Run the playbook last, because a reload with a new watchdog mode is unsafe."""
+        watchdog = change.only(path for path in change.settings if "watchdog" in path[:2])
+        return [
+            *PatroniEditor().steps(watchdog),
+            untested(
+                "Apply the change to the running cluster with Autobase's config_pgcluster.yml playbook."
+            ),
+            *(restart_postgresql(change.after) if needs_restart(change) else []),
+            *_checks(change),
+        ]
 
 
 def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonValue]:
@@ -92,6 +104,8 @@ class PigstyEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Pigsty renders its variables when it creates a cluster."""
         return [
-            "Pigsty applies these variables only to new nodes. To change the running cluster:",
+            untested(
+                "Pigsty applies these variables only to new nodes. The next steps change the running cluster."
+            ),
             *PatroniEditor().steps(change),
         ]

@@ -10,13 +10,22 @@ from typing import Final
 
 from outlast.config.importers.base import Source
 from outlast.plugins.compose.editing import RECREATE
-from outlast.plugins.patroni.editing.files import RELOAD, PatroniEditor
+from outlast.plugins.patroni.editing.files import PatroniEditor, _checks, _enables_watchdog, _shared_and_own
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
 
 _BLOCK: Final = re.compile(
     r"^( *)(\S.*: +(?:&\S+ +)?\|[-+]? *\n)((?: *\n)*(\1 +).*(?:\n+\4.*)*)", re.MULTILINE
 )
 _SECTION: Final = re.compile(r"^(bootstrap|restapi|scope):", re.MULTILINE)
+_DEVICE: Final = (
+    "Give each database container a watchdog device that Patroni can write to, also after a reboot. The device "
+    "resets the whole host, and two containers cannot share it."
+)
+_VOLUMES: Final = (
+    "Check that each data directory is on a volume, or recreating its container erases it. Switch over before you "
+    "recreate the primary, which pauses writes."
+)
 
 
 class EmbeddedEditor(ConfigEditor):
@@ -33,9 +42,10 @@ class EmbeddedEditor(ConfigEditor):
         blocks = [
             Source(one.file, dedent(block[3])) for one in sources for block in _BLOCK.finditer(one.text)
         ]
-        steps = PatroniEditor().follow_up([one for one in blocks if _SECTION.search(one.text)], change)
-        own = [step for step in steps if not step.endswith(RELOAD)]
-        return [*own, *([RECREATE] if len(own) < len(steps) else [])]
+        steps, edits = _shared_and_own([one for one in blocks if _SECTION.search(one.text)], change)
+        if edits:
+            steps += map(untested, [*([_DEVICE] if _enables_watchdog(change) else []), _VOLUMES, RECREATE])
+        return [*steps, *_checks(change)]
 
 
 def _edited(file: str, change: SettingsChange, block: re.Match[str]) -> str:

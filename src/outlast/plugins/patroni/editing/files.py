@@ -14,8 +14,10 @@ from pydantic import JsonValue
 from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
+from outlast.plugins.patroni.editing._restarts import restart_patroni, restart_postgresql
 from outlast.plugins.patroni.settings import DYNAMIC_KEYS
 from outlast.plugins.patroni.umask import kept_umask
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import (
     PARAMETERS,
     ConfigEditor,
@@ -24,14 +26,20 @@ from outlast.plugins.postgres.editing.editor import (
     option_value,
     plain_value,
 )
-from outlast.plugins.postgres.editing.postgresql_conf import needs_restart
+from outlast.plugins.postgres.editing.postgresql_conf import _flush, needs_restart
 from outlast.plugins.postgres.editing.yaml_text import with_values
 
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
-WATCHDOG_DEVICE: Final = (
-    "On every node, set up a watchdog device that persists across reboots: modprobe softdog; chown postgres "
-    "/dev/watchdog. With watchdog.mode set to required, a node without the device cannot become the primary."
+WATCHDOG_DEVICE: Final = untested(
+    "On every node, provide a watchdog device that survives reboots and that no other program holds open. For "
+    'softdog, run "systemctl edit patroni" and add two lines under [Service]: "ExecStartPre=-+/sbin/modprobe softdog" '
+    'and "ExecStartPre=-+/bin/chown postgres /dev/watchdog".'
 )
+# Patroni keeps its null watchdog across a reload: Watchdog.reload_config in its watchdog/base.py.
+_NO_RELOAD: Final = "Do not reload Patroni, because that can demote the primary or prevent a failover."
+_STREAMING: Final = "Check that every standby is streaming without lag: patronictl list"
+_NEW_SLOTS: Final = "Writes pause briefly while a synchronous standby reconnects to use its slot."
+_EDIT_CONFIG: Final = "patronictl edit-config"
 _SYNC_DEFAULTS: Final[Mapping[Path, JsonValue]] = {
     ("synchronous_mode_strict",): False,
     ("synchronous_node_count",): 1,
@@ -90,21 +98,64 @@ def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> 
 
 def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> list[str]:
     """Return the commands that give a running cluster dynamic settings."""
-    words = []
+    words, before = [], change.before
+    # The running cluster may be stricter than its bootstrap.dcs, so an unchanged default is not sent.
+    present: dict[Path, JsonValue] = {
+        ("synchronous_mode_strict",): before.sync == "strict" or bool(before.sync_strict),
+        ("synchronous_node_count",): before.sync_standbys,
+    }
     for path, value in settings.items():
+        if path in present and value == present[path] == _SYNC_DEFAULTS[path]:
+            continue
         is_parameter = path[:2] == PARAMETERS
         words += ["-p", f"{path[2]}={plain_value(value)}"] if is_parameter else []
         words += [] if is_parameter else ["-s", f"{dotted(path)}={option_value(value)}"]
-    restart = ["patronictl restart --pending CLUSTER"] if needs_restart(change) else []
-    return [f"patronictl edit-config {shlex.join(words)}", *restart] if words else []
+    if not words:
+        return []
+    return [
+        *([_STREAMING] if change.changes_sync else []),
+        *([_NEW_SLOTS] if ("postgresql", "use_slots") in settings and change.after.sync != "off" else []),
+        f"{_EDIT_CONFIG} {shlex.join(words)}",
+        *(restart_postgresql(change.after) if needs_restart(change) else []),
+    ]
+
+
+def _checks(change: SettingsChange) -> list[str]:
+    """Return the steps that follow a change of parameters."""
+    shown = " ".join(f"SHOW {name};" for name in change.parameters)
+    check = (
+        f"On every node, wait for the new value, which ALTER SYSTEM, ROLE or DATABASE can override: {shown}"
+    )
+    return [check, *_flush(change)] if shown else []
 
 
 def _listed(settings: Mapping[Path, JsonValue]) -> str:
-    return ", ".join(f"{dotted(path)}: {option_value(value)}" for path, value in settings.items())
+    return ", ".join(f"{dotted(path)} to {option_value(value)}" for path, value in settings.items())
 
 
-def _device(change: SettingsChange) -> list[str]:
-    return [WATCHDOG_DEVICE] if change.settings.get(("watchdog",)) else []
+def _enables_watchdog(change: SettingsChange) -> bool:
+    return node_settings(change).get(("watchdog", "mode"), "off") != "off"
+
+
+def _activation(change: SettingsChange, edits: Sequence[str]) -> list[str]:
+    """Return the steps that put edits of the nodes' own files into effect."""
+    if not _enables_watchdog(change):
+        return [f"{edit}, and {RELOAD}" for edit in edits]
+    return [WATCHDOG_DEVICE, f"{'. '.join(edits)}. {_NO_RELOAD}", *restart_patroni(change.after)]
+
+
+def _shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[list[str], list[str]]:
+    """Return the steps for the dynamic configuration, and the edits of the nodes' own files."""
+    dynamic = dynamic_settings(change)
+    own = [_overridden(source.yaml([]).data, dynamic) for source in sources]
+    shared = {
+        path: value for path, value in dynamic.items() if not own or any(path not in one for one in own)
+    }
+    why = "Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: "
+    steps = [why + step if step.startswith(_EDIT_CONFIG) else step for step in edit_config(change, shared)]
+    if any(own) or node_settings(change):
+        return steps, ["Make this change on every node"]
+    return steps, [f"Make this change on {name}" for name in node_tags(change)]
 
 
 def _overridden(document: object, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
@@ -141,30 +192,20 @@ class PatroniEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """A running cluster does not read ``bootstrap.dcs`` again."""
-        dynamic = dynamic_settings(change)
-        own = {path for source in sources for path in _overridden(source.yaml([]).data, dynamic)}
-        commands = edit_config(change, {path: value for path, value in dynamic.items() if path not in own})
-        steps = [
-            f"Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: {line}"
-            for line in commands[:1]
-        ]
-        steps += [*commands[1:], *_device(change)]
-        if own or node_settings(change):
-            steps.append(f"Make this change on every node, and {RELOAD}")
-        elif tags := node_tags(change):
-            steps.append(f"Copy the file to {', '.join(tags)}, and {RELOAD}")
-        return steps
+        steps, edits = _shared_and_own(sources, change)
+        return [*steps, *_activation(change, edits), *_checks(change)]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Use patronictl for dynamic settings, and name the keys of the nodes' files."""
         dynamic = dynamic_settings(change)
-        steps = [*edit_config(change, dynamic), *_device(change)]
+        edits = [
+            f"In the patroni.yml of {where}, set {_listed(settings)}"
+            for where, settings in {"every node": node_settings(change), **node_tags(change)}.items()
+            if settings
+        ]
         if shadowed := [dotted(path) for path in dynamic if path[0] == "postgresql"]:
-            steps.append(f"If a node's patroni.yml sets {' or '.join(shadowed)}, change it there too.")
-        for where, settings in {"every node": node_settings(change), **node_tags(change)}.items():
-            if settings:
-                steps.append(f"In the patroni.yml of {where}, set {_listed(settings)}, and {RELOAD}")
-        return steps
+            edits.append(f"If the patroni.yml of a node sets {' or '.join(shadowed)}, change it there too")
+        return [*edit_config(change, dynamic), *_activation(change, edits), *_checks(change)]
 
 
 class ShowConfigEditor(ConfigEditor):
@@ -179,4 +220,4 @@ class ShowConfigEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """The file is only a copy."""
-        return edit_config(change, dynamic_settings(change))
+        return PatroniEditor().steps(change)

@@ -12,6 +12,7 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
 from outlast.plugins.patroni.editing.files import dynamic_settings, node_settings, placed, value_at
 from outlast.plugins.patroni.importers import cloudnative, pgo_values
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import (
     PARAMETERS,
     ConfigEditor,
@@ -52,7 +53,10 @@ class OperatorEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """The operator does the rest."""
         return [
-            "Apply the change with kubectl apply or helm upgrade. The operator then updates the running cluster."
+            untested(
+                "Apply the change with kubectl apply or helm upgrade. The operator may restart the pods and "
+                "switch over, which pauses writes."
+            )
         ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:

@@ -22,6 +22,7 @@ from outlast.config.snapshot import FileSnapshot
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.diff import unified_diff, with_text
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
@@ -99,7 +100,8 @@ class UserFiles:
                 next((one for one in known if one.steps(change.only(group))), None), []
             ).extend(group)
         for editor, paths in by_editor.items():
-            yield from editor.steps(change.only(paths)) if editor else _described(change.only(paths))
+            own_change = change.only(paths)
+            yield from editor.steps(own_change) if editor else map(untested, _described(own_change))
 
     def _outdated_options(self, change: SettingsChange) -> Iterator[str]:
         for text in self.overrides:

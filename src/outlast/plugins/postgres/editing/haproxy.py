@@ -9,6 +9,7 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.importers.base import Source
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import ConfigEditor, NotEditableError, SettingsChange, Texts
 from outlast.plugins.postgres.importers.haproxy_file import Section, read_sections
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION
@@ -19,7 +20,9 @@ _SERVER_OPTIONS: Final = {
     "shutdown_sessions": "on-marked-down",
 }
 _SERVER_LINES: Final = ("default-server", "server", "server-template")
-_RELOAD: Final = "Reload every HAProxy instance: systemctl reload haproxy"
+_RELOAD: Final = untested(
+    "Reload every HAProxy instance. Open sessions get the change only when they reconnect: systemctl reload haproxy"
+)
 
 
 class HaproxyEditor(ConfigEditor):

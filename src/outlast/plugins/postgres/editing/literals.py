@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from outlast.config.importers.base import Source
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
     ConfigEditor,
@@ -42,7 +43,10 @@ class LiteralEditor(ConfigEditor):
         """A manager may keep settings in its own store, where a new file does not reach them."""
         manager = EDITORS.get(change.after.system)
         steps = manager.steps(change) if manager else ()
+        rest = " If the running cluster keeps the old values, take the next steps." if steps else ""
         return [
-            f"Deploy the changed files.{' If the running cluster keeps the old values:' if steps else ''}",
+            untested(
+                f"Deploy the changed files, standbys first. Writes pause if that restarts the primary.{rest}"
+            ),
             *steps,
         ]

@@ -9,6 +9,7 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.importers.base import Source
+from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.conf_text import with_assignments
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
@@ -56,7 +57,8 @@ class PostgresqlEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Reload or restart."""
         return [
-            f"Make this change on every server, then {_activation(change)}",
+            untested(f"Make this change on every server, then {_activation(change)}"),
+            *_flush(change),
             *_caveats(change, _listed(change)),
         ]
 
@@ -65,7 +67,11 @@ class PostgresqlEditor(ConfigEditor):
         commands = [f"ALTER SYSTEM SET {name} = {conf_value(v)};" for name, v in _parameters(change).items()]
         if not commands:
             return ()
-        return [f"On every server, run {' '.join(commands)} Then {_activation(change)}", *_caveats(change)]
+        return [
+            untested(f"On every server, run {' '.join(commands)} Then {_activation(change)}"),
+            *_flush(change),
+            *_caveats(change),
+        ]
 
 
 def _listed(change: SettingsChange) -> str:
@@ -91,7 +97,19 @@ def _parameters(change: SettingsChange, standbys: str = "*") -> dict[str, JsonVa
 
 
 def _activation(change: SettingsChange) -> str:
-    return "restart it." if needs_restart(change) else "reload it: SELECT pg_reload_conf();"
+    if needs_restart(change):
+        return (
+            "restart them one at a time, standbys first. Writes pause while the primary or a required standby "
+            "restarts. Suspend automatic failover until the primary is back."
+        )
+    when = " once the standbys are streaming, or commits will block" if change.changes_sync else ""
+    return f"reload it{when}: SELECT pg_reload_conf();"
+
+
+def _flush(change: SettingsChange) -> list[str]:
+    """Turning fsync on does not flush what was written without it."""
+    is_enabled = change.parameters.get("fsync") in (True, "on")
+    return ["On every node, flush the data that was written without fsync: sync"] if is_enabled else []
 
 
 def _caveats(change: SettingsChange, standbys: str = "*") -> list[str]:

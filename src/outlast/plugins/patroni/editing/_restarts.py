@@ -1,0 +1,45 @@
+"""The steps that restart the members of a running cluster, and the downtime that they announce."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.patroni.settings import may_lead, member_tags
+from outlast.plugins.postgres.editing._untested import untested
+
+_EACH_STANDBY: Final = "On each standby in turn, restart {}, and wait until the standby streams again"
+_RESTART_PATRONI: Final = "systemctl restart patroni"
+_RESTART_POSTGRESQL: Final = "patronictl restart --pending CLUSTER MEMBER"
+
+
+def _standbys(spec: ClusterSpec, program: str, command: str) -> list[str]:
+    pause = "" if spec.sync == "off" else ". Writes pause if no other standby can confirm them"
+    return [f"{_EACH_STANDBY.format(program)}{pause}: {command}"] if len(spec.nodes) > 1 else []
+
+
+def restart_patroni(spec: ClusterSpec) -> list[str]:
+    """Return a rolling restart. Patroni refuses the switchover if the candidate lacks a required watchdog."""
+    standbys = _standbys(spec, "Patroni", _RESTART_PATRONI)
+    if not any(node.role == "standby" and may_lead(member_tags(node)) for node in spec.nodes):
+        return [
+            *standbys,
+            untested(f"On the primary, restart Patroni. Writes pause until it is back: {_RESTART_PATRONI}"),
+        ]
+    candidate = "a standby without lag" if spec.sync == "off" else "a synchronous standby"
+    return [
+        *standbys,
+        f"Switch over to {candidate}, and stop here if that fails. Writes pause and sessions are closed: "
+        "patronictl switchover --candidate STANDBY CLUSTER",
+        f"On the former primary, restart Patroni{'' if spec.sync == 'off' else '. Writes pause as for a standby'}: "
+        + _RESTART_PATRONI,
+    ]
+
+
+def restart_postgresql(spec: ClusterSpec) -> list[str]:
+    """Return a rolling restart. ``--pending`` skips a member that has not noticed the change yet."""
+    return [
+        "Wait until every member shows a pending restart: patronictl list",
+        *_standbys(spec, "PostgreSQL", _RESTART_POSTGRESQL),
+        f"On the primary, restart PostgreSQL. Writes pause and sessions are closed: {_RESTART_POSTGRESQL}",
+    ]
