@@ -133,6 +133,8 @@ def prepare_drill(
     """
     require_own_manager(cluster.spec)
     drill = cluster.restrict(planned.drill) if isinstance(cluster, HasSafetyLimits) else planned.drill
+    if drill.timeline != planned.drill.timeline:
+        planned = plan_drill(drill, cluster.spec)
     check_workloads(drill, cluster.spec)
     route = drill.route or own_route(cluster)
     for name in drill.workload:
