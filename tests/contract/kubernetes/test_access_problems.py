@@ -20,15 +20,17 @@ from kubernetes.documented_role import NAMESPACE, documented_user
 from program import Done, command, outlast
 
 from kubernetes import programs
-from outlast.clusters.lookup import lab_folder, write_spec
+from outlast.clusters.lookup import LOOK, attach, lab_folder, write_spec
+from outlast.config import load_drill
 from outlast.config.serialise import to_document
-from outlast.errors import ConfigError
+from outlast.errors import ConfigError, UnavailableError
 from outlast.hosts.attached.lab import AttachedLab
 from outlast.plugins.attached.attachment import read_file
 from outlast.plugins.attached.spec import ATTACHED_NAME
 from outlast.plugins.kubernetes import rbac
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
 from outlast.plugins.kubernetes.spec import KubernetesSection, Operator
+from outlast.run.prepare import plan_drill, prepare_drill
 
 PODS = ["orders-0", "orders-1"]
 NOT_KUBERNETES = re.compile(r"Traceback|sudo|systemctl|\bvia\b|\bssh\b|PGPASSFILE", re.I)
@@ -254,3 +256,20 @@ def test_the_documented_role_permits_every_action_with_every_operator(
         assert asyncio.run(rbac.denials(Kubectl(section.context, NAMESPACE), managed)) == {}
     elsewhere = asyncio.run(rbac.denials(Kubectl(section.context, "default"), section))
     assert rbac.CONNECT in elsewhere
+
+
+def test_the_partition_lasts_until_cloudnative_pg_can_fail_over(orders: Orders) -> None:
+    def lengths(operator: str, *overrides: str) -> tuple[object, float]:
+        orders.record("load", "faults=net_partition", operator=operator)
+        cluster = attach("orders", LOOK)
+        prepared = prepare_drill(
+            plan_drill(load_drill("primary-partition", overrides), cluster.spec), cluster
+        )
+        return prepared.plan[0].heal, prepared.drill.duration_s
+
+    assert lengths("zalando") == (40, 55)
+    assert lengths("cloudnative-pg") == (235, 250)
+    assert lengths("cloudnative-pg", "duration=5m") == (235, 300)
+    assert lengths("cloudnative-pg", "timeline.0.heal=10s") == (10, 55)
+    with pytest.raises(UnavailableError, match="would end before CloudNativePG fails over"):
+        lengths("cloudnative-pg", "duration=60s")

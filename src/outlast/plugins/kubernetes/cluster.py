@@ -218,6 +218,10 @@ class KubernetesCluster(AttachedCluster):
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
         """Return the drill within ``limits``, and within the relay's deadline."""
+        if self.section.operator == "cloudnative-pg":
+            from outlast.plugins.kubernetes._partition_length import lengthened
+
+            drill = lengthened(drill, self.model.outage_s)
         if self.attached.limits.duration_s is None and drill.duration_s > RUN_MAX_S:
             raise UnavailableError(
                 f"{drill.name} runs for longer than the relay pod's deadline of {RUN_MAX_S // 3600} h",
