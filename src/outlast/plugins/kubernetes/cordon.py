@@ -1,6 +1,6 @@
 """Cordons a Kubernetes node so that any Outlast can undo that, and none undoes a cordon of somebody else.
 
-One patch makes the node unschedulable and marks it; one patch, conditional on that mark, takes both away. While the
+One patch makes the node unschedulable and marks it; one patch, conditional on its owner, takes both away. While the
 cordon is held its heartbeat changes, by which another machine tells it from one that a dead Outlast left.
 """
 
@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import json
 import secrets
+import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -50,8 +51,16 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
     """Cordon a node, unless it is cordoned already. Raises KubectlError and HostError."""
     undo = janitor.register(
         f"uncordon {machine}",
-        kubectl.argv(*_patching(machine, _release(mark, uncordon=True), "json")),
-        done_if=r"\(NotFound\)|request is invalid|testing value",
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            f"{__package__}._uncordon",
+            kubectl.context,
+            kubectl.namespace,
+            machine,
+            mark,
+        ],
     )
     _HELD[mark] = undo, asyncio.create_task(_beat(kubectl, machine, mark), name="heartbeat")
     for attempts_left in reversed(range(ATTEMPTS)):
@@ -77,12 +86,15 @@ async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
     """Undo the cordon with this mark, if the node still has it. Raises KubectlError; the janitor then tries again."""
     if mark in _HELD:
         _HELD[mark][1].cancel()
-    if node := await _with_mark(kubectl, machine, mark):
+    for attempts_left in reversed(range(ATTEMPTS)):
+        if not (node := await _with_mark(kubectl, machine, mark)):
+            break
         try:
-            await kubectl.run(*_patching(machine, _release(mark, uncordon=_is_by_outlast(node)), "json"))
-        except KubectlError:
-            if await _with_mark(kubectl, machine, mark):
-                raise  # otherwise a janitor was faster
+            await kubectl.run(*_patching(machine, _release(node), "merge"))
+            break
+        except KubectlError as error:
+            if error.failure not in (KubectlFailure.CONFLICT, KubectlFailure.NOT_FOUND) or not attempts_left:
+                raise
     if mark in _HELD:
         _HELD.pop(mark)[0].dismiss()
 
@@ -103,7 +115,7 @@ async def uncordon_abandoned(kubectl: Kubectl) -> list[str]:
                 raise HostError(f"another Outlast process is draining the node {node['metadata']['name']}")
     for node in nodes:
         await uncordon(kubectl, node["metadata"]["name"], _annotation(node, MARK))
-    return [node["metadata"]["name"] for node in nodes]
+    return [node["metadata"]["name"] for node in nodes if _is_by_outlast(node)]
 
 
 async def _beat(kubectl: Kubectl, machine: str, mark: str) -> None:
@@ -145,13 +157,14 @@ def _has(mark: str) -> dict[str, Any]:
     return {"op": "test", "path": f"/metadata/annotations/{MARK}", "value": mark}
 
 
-def _release(mark: str, *, uncordon: bool) -> list[dict[str, Any]]:
-    marks = (f"labels/{LABEL}", f"annotations/{MARK}", f"annotations/{HEARTBEAT}")
-    return [
-        _has(mark),
-        *({"op": "remove", "path": f"/metadata/{path}"} for path in marks),
-        *([{"op": "add", "path": "/spec/unschedulable", "value": False}] if uncordon else []),
-    ]
+def _release(node: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the patch that removes the marks, and the cordon if it is Outlast's. It fails if the node has changed."""
+    metadata = {
+        "resourceVersion": node["metadata"]["resourceVersion"],
+        "labels": {LABEL: None},
+        "annotations": {MARK: None, HEARTBEAT: None},
+    }
+    return {"metadata": metadata, "spec": {"unschedulable": None} if _is_by_outlast(node) else {}}
 
 
 def _patching(machine: str, patch: object, how: str) -> list[str]:

@@ -1,0 +1,16 @@
+"""The janitor's command for a cordon. One call of kubectl cannot check who owns the cordon before it lifts it."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+
+from outlast.plugins.kubernetes.cordon import uncordon
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
+
+if __name__ == "__main__":
+    context, namespace, machine, mark = sys.argv[1:]
+    try:
+        asyncio.run(uncordon(Kubectl(context, namespace), machine, mark))
+    except KubectlError as error:
+        sys.exit(error.message)
