@@ -11,12 +11,16 @@ import pytest
 from kubernetes.api import resource, wait
 from kubernetes.database import Database
 from program import Done, outlast
+from ruamel.yaml import YAML
 
 from kubernetes import traces
 
 pytestmark = pytest.mark.timeout(400)
 
-NODE_RULES = [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "patch"]}]
+NODE_RULES = [
+    {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "patch"]},
+    {"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]},
+]
 
 
 @pytest.fixture(autouse=True)
@@ -67,13 +71,33 @@ def test_a_drain_needs_more_than_edit_and_ends_with_an_uncordon(
     assert uids(database) == before
     monkeypatch.setenv("KUBECONFIG", str(database.api.add_user("drainer", database.namespace)))
     database.api.grant("drainer", NODE_RULES)
-    done = drill("node-drain", "--json")
+    neighbor = {
+        "nodeName": database.node_of(str(primary)),
+        "containers": [{"name": "postgres", "image": "none", "imagePullPolicy": "Never"}],
+    }
+    pod = resource("v1", "Pod", "billing-1", spec=neighbor)
+    pod["metadata"]["labels"] = {"cnpg.io/cluster": "billing", "cnpg.io/podRole": "instance"}
+    database.api.request("POST", "/api/v1/namespaces/default/pods", pod)
+    try:
+        refused = drill("node-drain")
+        assert refused.code == 64 and "default/billing" in refused.err, refused
+        assert uids(database) == before
+        yaml, file = YAML(), Path("orders.yaml")
+        document = yaml.load(file)
+        document["kubernetes"]["drain_may_affect"] = ["default/billing"]
+        yaml.dump(document, file)
+        assert outlast("attach", str(file)).code == 0
+        planned = drill("node-drain", "--dry-run")
+        assert planned.code == 0 and "default/billing" in planned.out, planned
+        done = drill("node-drain", "--json")
+    finally:
+        database.api.kubectl("delete", "pod", "billing-1", "--namespace=default", "--force")
     assert done.json["verdict"] == "pass", done
     assert database.primary() != primary
 
 
 @pytest.mark.slow
-def test_an_eviction_that_a_budget_refuses_is_invalid(database: Database) -> None:
+def test_an_eviction_that_a_budget_never_allows_is_skipped(database: Database) -> None:
     attach(database, "pod_evict")
     before = uids(database)
     budgets = f"/apis/policy/v1/namespaces/{database.namespace}/poddisruptionbudgets"
@@ -81,11 +105,15 @@ def test_an_eviction_that_a_budget_refuses_is_invalid(database: Database) -> Non
     database.api.request("POST", budgets, resource("policy/v1", "PodDisruptionBudget", "primary", spec=spec))
     try:
         wait(lambda: database.api.get(f"{budgets}/primary")["status"].get("observedGeneration"), "its status")
-        done = drill("pod-evict", "--json", "--set", "duration=16s")
+        done = drill("pod-evict")
+        suite = outlast("suite", "kubernetes", "--lab", "orders", timeout_s=300)
     finally:
         database.api.request("DELETE", f"{budgets}/primary")
-    assert done.json["verdict"] == "invalid", done
-    assert "the PodDisruptionBudget primary refused the eviction" in done.out
+    assert done.code == 64 and "starting the workload" not in done.err, done
+    assert "the PodDisruptionBudget primary refused the eviction" in done.err
+    lines = (suite.out + suite.err).lower().splitlines()
+    assert any("pod-evict" in line and "skip" in line for line in lines), suite
+    assert "PodDisruptionBudget" in suite.out + suite.err, suite
     assert uids(database) == before
 
 

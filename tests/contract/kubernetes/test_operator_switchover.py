@@ -36,16 +36,16 @@ def _state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 async def manager_in(namespace: str) -> ResourceManager:
     section = (await locate(PlatformRequest(f"k8s://{namespace}/orders"))).kubernetes
     kubectl = Kubectl(CONTEXT, namespace)
-    listed = [Pod.of(one, section.role_label) for one in await kubectl.items("pods", section.selector)]
 
     async def pods() -> Mapping[str, Pod]:
+        listed = [Pod.of(one, section.role_label) for one in await kubectl.items("pods", section.selector)]
         return {pod.name: pod for pod in listed}
 
     return BY_RESOURCE[section.operator](kubectl, section.resource, pods)
 
 
-def editable(objects: Objects) -> tuple[Any, Any]:
-    found = objects.api.get(objects.path("crunchy"))
+def editable(objects: Objects, operator: str = "crunchy") -> tuple[Any, Any]:
+    found = objects.api.get(objects.path(operator))
     return found["spec"], found["metadata"].get("annotations", {})
 
 
@@ -67,16 +67,19 @@ async def test_cloudnative_pg_gets_the_status_that_its_own_plugin_writes(objects
     before, manager = objects.api.get(path), await manager_in(objects.namespace)
     assert (await manager.leadership()).leader == "orders-1"
     with pytest.raises(OutlastError, match="denied the switchover") as denied:
-        await manager.switchover("orders-1", None)
+        await manager.switchover("orders-1", "orders-2")
     assert "patch on clusters/status" in str(denied.value.hint)
     objects.allow("cloudnative-pg", switchover=True)
     server = ServerIdentity("8", "orders", None, is_standby=False, slots=frozenset(), shows_slots=False)
     await manager.verify({"orders-1": server})
     with pytest.raises(OutlastError, match="a different system identifier"):
-        await manager.switchover("orders-1", None)
+        await manager.switchover("orders-1", "orders-2")
     assert objects.api.get(path) == before
 
     await manager.verify({"orders-1": replace(server, system_id="7")})
+    with pytest.raises(OutlastError, match="no standby was proven to be caught up"):
+        await manager.switchover("orders-1", None)
+    assert objects.api.get(path) == before
     await manager.switchover("orders-1", "orders-3")
     after = objects.api.get(path)
     status = after["status"]
@@ -140,3 +143,34 @@ def test_crunchys_spec_is_restored_when_outlast_is_killed(objects: Objects) -> N
         finally:
             process.send_signal(signal.SIGKILL)
     wait(lambda: editable(objects) == before, "the janitor")
+
+
+async def test_percona_is_asked_through_its_own_resource(objects: Objects) -> None:
+    objects.crunchy("percona", users=[{"name": "shop", "secretName": "custom"}])
+    objects.secret("custom", {"user": "shop", "password": "unused"})
+    objects.allow("percona", switchover=True)
+    section = (await locate(PlatformRequest(f"k8s://{objects.namespace}/orders"))).kubernetes
+    assert (section.operator, section.secret) == ("percona", "custom")
+    before, manager = editable(objects, "percona"), await manager_in(objects.namespace)
+    asking = asyncio.create_task(manager.switchover(LEADER, STANDBY))
+    await asyncio.to_thread(wait, lambda: TRIGGER in editable(objects, "percona")[1], "the annotation")
+    assert editable(objects, "percona")[0]["patroni"]["switchover"]["targetInstance"] == "orders-a-ghjk"
+    promoted = {"metadata": {"labels": {f"{CRUNCHY}/role": "primary"}}}
+    objects.api.request("PATCH", f"/api/v1/namespaces/{objects.namespace}/pods/{STANDBY}", promoted)
+    await asking
+    assert editable(objects, "percona") == before
+
+    earlier = {"metadata": {"annotations": {"pgv2.percona.com/trigger-switchover": "monday"}}}
+    objects.api.request("PATCH", objects.path("percona"), earlier)
+    with pytest.raises(OutlastError, match="repeated switchovers"):
+        await manager.switchover(STANDBY, LEADER)
+
+
+async def test_a_resource_that_percona_generates_is_not_patched(objects: Objects) -> None:
+    objects.crunchy()
+    objects.allow("crunchy", switchover=True)
+    owner = {"apiVersion": "pgv2.percona.com/v2", "kind": "PerconaPGCluster", "name": "orders", "uid": "1"}
+    before = objects.api.request("PATCH", objects.path("crunchy"), {"metadata": {"ownerReferences": [owner]}})
+    with pytest.raises(OutlastError, match="Percona's operator manages orders"):
+        await (await manager_in(objects.namespace)).switchover(LEADER, STANDBY)
+    assert objects.api.get(objects.path("crunchy")) == before

@@ -14,8 +14,9 @@ from typing import Any
 import pytest
 from kubernetes.api import CONTEXT, Api, resource, wait
 
-from outlast.errors import HostError
+from outlast.errors import HostError, UnavailableError
 from outlast.plugins.kubernetes import cordon
+from outlast.plugins.kubernetes._neighbors import check_neighbors
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_removal import BudgetError, Victim, delete, evict
@@ -103,6 +104,12 @@ async def test_a_refused_eviction_names_the_budget(api_server: Api, kubectl: Kub
         api_server.request("PATCH", f"{budgets}/{name}/status", {"status": {"observedGeneration": 1}})
     with pytest.raises(BudgetError, match="PodDisruptionBudget primary refused the eviction of db-0 for 1 s"):
         await evict(kubectl, Victim.of("db-0", pod), 1)
+    for expected, is_permanent in ((1, True), (2, False)):
+        status = {"desiredHealthy": 1, "currentHealthy": 1, "expectedPods": expected}
+        api_server.request("PATCH", f"{budgets}/primary/status", {"status": status})
+        with pytest.raises(BudgetError) as refused:
+            await evict(kubectl, Victim.of("db-0", pod), 0, dry_run=True)
+        assert refused.value.is_permanent is is_permanent
     assert pods_in(api_server, kubectl) == [pod]
 
 
@@ -141,7 +148,10 @@ async def test_somebody_elses_cordon_stays(api_server: Api, kubectl: Kubectl, no
     assert state_of(api_server, node) == (True, [])
 
 
-def test_the_janitor_uncordons_after_sigkill(api_server: Api, node: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_set_again", [False, True])
+def test_the_janitor_lifts_only_its_own_cordon(
+    api_server: Api, node: str, tmp_path: Path, is_set_again: bool
+) -> None:
     with subprocess.Popen(
         [sys.executable, "-c", CORDON_AND_DIE, CONTEXT, node],
         stdout=subprocess.PIPE,
@@ -151,10 +161,13 @@ def test_the_janitor_uncordons_after_sigkill(api_server: Api, node: str, tmp_pat
         assert outlast.stdout is not None
         assert outlast.stdout.readline() == b"cordoned\n"
         assert state_of(api_server, node)[0]
+        if is_set_again:
+            api_server.kubectl("uncordon", node)
+            api_server.kubectl("cordon", node)
         os.killpg(outlast.pid, signal.SIGKILL)
     log = tmp_path / "janitor.log"
     assert f"uncordon {node}: done" in wait(log.read_text, "the janitor's log", 30)
-    assert state_of(api_server, node) == (False, [])
+    assert state_of(api_server, node) == (is_set_again, [])
 
 
 async def test_another_machine_undoes_a_cordon_only_once_its_heartbeat_stops(
@@ -171,3 +184,50 @@ async def test_another_machine_undoes_a_cordon_only_once_its_heartbeat_stops(
     monkeypatch.setattr(cordon, "SILENCE_S", 0)
     assert await cordon.uncordon_abandoned(kubectl) == [node]
     assert state_of(api_server, node) == (False, [])
+
+
+async def test_a_cordon_that_is_set_again_during_healing_stays(
+    api_server: Api, kubectl: Kubectl, node: str
+) -> None:
+    commands = ["uncordon", "cordon"]
+
+    class Overtaken(Kubectl):
+        async def run(self, *arguments: str, **options: Any) -> str:
+            while arguments[0] == "patch" and commands:
+                api_server.kubectl(commands.pop(0), node)
+            return await super().run(*arguments, **options)
+
+    await cordon.cordon(kubectl, node, "mine")
+    await cordon.uncordon(Overtaken(CONTEXT, kubectl.namespace), node, "mine")
+    assert state_of(api_server, node) == (True, [])
+
+
+async def test_a_drain_needs_permission_for_every_other_database(
+    api_server: Api, kubectl: Kubectl, node: str
+) -> None:
+    def create(namespace: str, name: str, machine: str, labels: dict[str, str]) -> str:
+        pod = resource(
+            "v1", "Pod", name, spec={"nodeName": machine, "containers": [{"name": "c", "image": "i"}]}
+        )
+        pod["metadata"]["labels"] = labels
+        return str(api_server.request("POST", f"/api/v1/namespaces/{namespace}/pods", pod)["metadata"]["uid"])
+
+    here, there = kubectl.namespace, f"{kubectl.namespace}-other"
+    api_server.apply(resource("v1", "Namespace", there))
+    orders = {"cnpg.io/cluster": "orders", "cnpg.io/podRole": "instance"}
+    own = [create(here, "orders-1", node, orders)]
+    create(there, "orders-2", "elsewhere", orders)
+    create(there, "web", node, {})
+    with pytest.raises(UnavailableError, match="unknown, because"):
+        await check_neighbors(kubectl, node, own, [f"{there}/orders"])
+    assert "unknown, because" in await check_neighbors(kubectl, node, own, ["*"])
+
+    api_server.grant(here, [{"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]}])
+    assert "no other database" in await check_neighbors(kubectl, node, own, [])
+    create(there, "orders-1", node, orders)
+    create(here, "shop-0", node, {"application": "spilo", "cluster-name": "shop"})
+    listed = f"{there}/orders (CloudNativePG pod orders-1); {here}/shop (Zalando pod shop-0)"
+    with pytest.raises(UnavailableError) as refused:
+        await check_neighbors(kubectl, node, own, [f"{here}/shop"])
+    assert listed in refused.value.message
+    assert listed in await check_neighbors(kubectl, node, own, [f"{here}/shop", f"{there}/orders"])

@@ -22,6 +22,7 @@ KINDS = {
     "cloudnative-pg": ("postgresql.cnpg.io", "v1", "Cluster", "clusters"),
     "zalando": ("acid.zalan.do", "v1", "postgresql", "postgresqls"),
     "crunchy": (CRUNCHY, "v1beta1", "PostgresCluster", "postgresclusters"),
+    "percona": ("pgv2.percona.com", "v2", "PerconaPGCluster", "perconapgclusters"),
 }
 _VOLUME = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 
@@ -192,10 +193,12 @@ class Objects:
         for user in ("postgres", "shop_owner"):
             self.secret(secret(user.replace("_", "-")), {"username": user, "password": PASSWORD})
 
-    def crunchy(self, **spec: Any) -> None:
+    def crunchy(self, operator: str = "crunchy", **spec: Any) -> None:
         instances = [{"name": "a", "replicas": 2, "dataVolumeClaimSpec": _VOLUME}]
-        self.custom("crunchy", {"postgresVersion": 17, "instances": instances, **spec}, {})
+        self.custom(operator, {"postgresVersion": 17, "instances": instances, **spec}, {})
         cluster = {f"{CRUNCHY}/cluster": "orders"}
+        if operator == "percona":
+            cluster["app.kubernetes.io/managed-by"] = "percona-postgresql-operator"
         database = {"name": "database", "ports": [{"name": "postgres", "containerPort": 5433}]}
         for instance, role in (("orders-a-bcdf", "master"), ("orders-a-ghjk", "replica")):
             own = {f"{CRUNCHY}/data": "postgres", f"{CRUNCHY}/instance": instance, f"{CRUNCHY}/role": role}

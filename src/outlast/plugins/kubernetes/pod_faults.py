@@ -20,7 +20,14 @@ from outlast.history.history import JSON, Ending
 from outlast.plugins.kubernetes import cordon
 from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_removal import BudgetError, Victim, delete, evict, removal_evidence
+from outlast.plugins.kubernetes.pod_removal import (
+    BudgetError,
+    Victim,
+    _RefusedError,
+    delete,
+    evict,
+    removal_evidence,
+)
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
@@ -55,6 +62,9 @@ class PodFault(Fault):
         try:
             injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
             await self._make_room(_in_kubernetes(cluster), injection)
+        except _RefusedError as error:
+            error.is_skippable = True
+            raise
         except KubectlError as error:
             if error.failure is KubectlFailure.FORBIDDEN:
                 raise
@@ -156,6 +166,8 @@ class PodEvict(PodFault):
     name = "pod_evict"
     about = "evict a pod, if its PodDisruptionBudget allows it (Kubernetes)"
     params = (Param("wait", 10, "s", _WAIT),)
+    _cordons_first = False
+    """An operator answers a cordon with a switchover, after which the primary's budget no longer covers the pod."""
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """The wait is not negative."""
@@ -169,7 +181,13 @@ class PodEvict(PodFault):
             try:
                 await evict(cluster.kubectl, victim, 0, dry_run=True)
                 steps.append(f"evict {victim}")
-            except BudgetError as error:  # it may allow the eviction by the time that it is due
+            except BudgetError as error:
+                if error.is_permanent and not self._cordons_first:
+                    raise _RefusedError(
+                        f"{error.message} in a dry run, and allows none even when all its pods are healthy",
+                        hint=error.hint,
+                    ) from error
+                # It may allow the eviction by the time that it is due.
                 steps.append(f"evict {victim} (in a dry run, {error.message})")
         return steps
 
@@ -185,6 +203,7 @@ class NodeDrain(PodEvict):
     about = "cordon a pod's node, and evict this cluster's pods from it (Kubernetes)"
     params = (Param("wait", 45, "s", _WAIT),)
     lasts = True
+    _cordons_first = True
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -220,13 +239,19 @@ class NodeDrain(PodEvict):
     async def _rehearse(
         self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
     ) -> list[str]:
-        steps = []
+        # here: a listing of faults needs no discovery
+        from outlast.plugins.kubernetes._neighbors import check_neighbors
+
+        steps, own_uids = [], {victim.uid for victim in victims}
         for machine in _machines(victims):
             await cordon.check_allowed(cluster.kubectl, machine)
             if await cordon.is_cordoned(cluster.kubectl, machine):
                 steps.append(f"leave the node {machine} cordoned (it was already cordoned)")
             else:
                 steps.append(f"cordon the node {machine}, and uncordon it when the fault is healed")
+            steps.append(
+                await check_neighbors(cluster.kubectl, machine, own_uids, cluster.section.drain_may_affect)
+            )
         return steps + await super()._rehearse(cluster, victims, params)
 
     async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:

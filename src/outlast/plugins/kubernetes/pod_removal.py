@@ -27,6 +27,15 @@ _CANNOT_CONNECT_NOW: Final = b"\0C57P03\0"
 class BudgetError(HostError):
     """A PodDisruptionBudget refused an eviction."""
 
+    is_permanent = False
+    """Whether it would refuse even if all its pods were healthy."""
+
+
+class _RefusedError(UnavailableError):
+    """A fault may not be injected. Once the load has started, the run must be kept and not skipped."""
+
+    is_skippable = False
+
 
 @dataclass(frozen=True, slots=True)
 class Victim:
@@ -85,11 +94,13 @@ async def evict(kubectl: Kubectl, victim: Victim, wait_s: float, *, dry_run: boo
             if error.failure is not KubectlFailure.THROTTLED or "disruption budget" not in error.detail:
                 raise
         if now_ns() >= deadline:
-            raise BudgetError(
-                f"{await _budget_of(kubectl, victim)} refused the eviction of {victim.pod}"
-                + (f" for {wait_s:g} s" if wait_s else ""),
+            budget, is_permanent = await _budget_of(kubectl, victim)
+            refusal = BudgetError(
+                f"{budget} refused the eviction of {victim.pod}" + (f" for {wait_s:g} s" if wait_s else ""),
                 hint="target one-standby instead, or use pod_delete, which ignores PodDisruptionBudgets",
             )
+            refusal.is_permanent = is_permanent
+            raise refusal
         await asyncio.sleep(EVICT_AGAIN_S)
 
 
@@ -165,15 +176,16 @@ async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body:
         raise
 
 
-async def _budget_of(kubectl: Kubectl, victim: Victim) -> str:
-    """Name the budget that selects a pod, if that can be found out; kubectl's error does not."""
+async def _budget_of(kubectl: Kubectl, victim: Victim) -> tuple[str, bool]:
+    """Name the budget that selects a pod, and return whether it is known to require all its pods."""
     with contextlib.suppress(KubectlError):
         labels = Pod.of(await kubectl.get("pod", victim.pod)).labels
         for budget in await kubectl.items("poddisruptionbudgets"):
             selector = budget["spec"].get("selector")
             if selector is not None and _selects(selector, labels):
-                return f"the PodDisruptionBudget {budget['metadata']['name']}"
-    return "a PodDisruptionBudget"
+                requires_all = budget["status"]["desiredHealthy"] >= budget["status"]["expectedPods"]
+                return f"the PodDisruptionBudget {budget['metadata']['name']}", requires_all
+    return "a PodDisruptionBudget", False
 
 
 def _selects(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:

@@ -26,16 +26,18 @@ class Permission:
     resource: str
     group: str = ""
     name: str = ""
+    all_namespaces: bool = False
 
     def __str__(self) -> str:
         resource, slash, subresource = self.resource.partition("/")
         kind = f"{resource}.{self.group}" if self.group else resource
-        return f"{self.verb} {kind}{slash}{subresource} {self.name}".strip()
+        which = "in all namespaces" if self.all_namespaces else self.name
+        return f"{self.verb} {kind}{slash}{subresource} {which}".strip()
 
     @property
     def is_cluster_wide(self) -> bool:
         """Whether only a ClusterRole can grant it."""
-        return self.resource == "nodes"
+        return self.all_namespaces or self.resource == "nodes"
 
     def review(self, namespace: str) -> dict[str, Any]:
         """Return the request that asks whether the user has it."""
@@ -81,14 +83,19 @@ def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
             Permission(verb, "postgresclusters", "postgres-operator.crunchydata.com", section.resource)
             for verb in ("get", "patch")
         ),
+        "percona": tuple(
+            Permission(verb, "perconapgclusters", "pgv2.percona.com", section.resource)
+            for verb in ("get", "patch")
+        ),
     }
+    neighbors = () if "*" in section.drain_may_affect else (Permission("list", "pods", all_namespaces=True),)
     return {
         CONNECT: (*pods, Permission("create", "pods/exec"), *secret),
         REPORTS: (Permission("get", "pods/log"), Permission("list", "events")),
         "load": service,
         "switchover": switchover.get(section.operator, ()),
         "pod_evict": (_EVICT,),
-        "node_drain": (_EVICT, *(Permission(verb, "nodes") for verb in ("get", "list", "patch"))),
+        "node_drain": (_EVICT, *(Permission(verb, "nodes") for verb in ("get", "list", "patch")), *neighbors),
         **dict.fromkeys(("net_partition", "net_blackhole"), (Permission("list", "services"),)),
         CONTAINERS: tuple(Permission(verb, "pods/ephemeralcontainers") for verb in ("get", "patch")),
     }

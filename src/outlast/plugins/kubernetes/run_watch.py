@@ -77,6 +77,7 @@ class RunWatch:
         runs_patroni = cluster.attached.manager == PATRONI or cluster.section.operator in (
             "zalando",
             "crunchy",
+            "percona",
         )
         self._system = PATRONI if runs_patroni else ""
 

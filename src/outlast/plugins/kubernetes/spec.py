@@ -14,7 +14,7 @@ from outlast.config.fields import STRICT, Line, Port, problem
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.plugins.kubernetes.fault_table import FAULTS
 
-Operator = Literal["cloudnative-pg", "zalando", "crunchy", "none"]
+Operator = Literal["cloudnative-pg", "zalando", "crunchy", "percona", "none"]
 
 _NO_MACHINES: Final = "does not apply in Kubernetes, where Outlast accesses the pods with kubectl"
 _OBJECT_NAME: Final = re.compile(r"([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?)?")
@@ -52,6 +52,7 @@ class KubernetesSection:
         secret: The Secret that holds the password of ``user`` under ``password_key``.
         password_variable: Without a Secret, the variable of the pods' spec that holds the password.
         relay_image: An image with Python 3.9 or newer; by default the cluster's own if that has it.
+        drain_may_affect: The other databases whose node a drain may cordon, as NAMESPACE/NAME, or "*" for any.
     """
 
     context: Line
@@ -68,11 +69,15 @@ class KubernetesSection:
     password_key: Line = "password"
     password_variable: Line = ""
     relay_image: Annotated[str, PlainValidator(_image)] = ""
+    drain_may_affect: tuple[Line, ...] = ()
 
     def __post_init__(self) -> None:
         for key in ("context", "namespace", "selector"):
             if not getattr(self, key).strip():
                 raise problem("must not be empty", key)
+        for at, name in enumerate(self.drain_may_affect):
+            if not re.fullmatch(r"\*|[a-z0-9-]+/[^*]+", name):
+                raise problem('must be NAMESPACE/NAME, or "*" for any database', "drain_may_affect", at)
         if self.secret and self.password_variable:
             raise problem("cannot be set together with secret", "password_variable")
 

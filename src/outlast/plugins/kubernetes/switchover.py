@@ -7,6 +7,7 @@ from typing import Final
 
 from outlast.plugins.attached.managers import PrimaryManager
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
+from outlast.plugins.kubernetes.operators._percona import PerconaManager
 from outlast.plugins.kubernetes.operators.by_resource import ResourceManager
 from outlast.plugins.kubernetes.operators.cloudnative import CloudNativeManager
 from outlast.plugins.kubernetes.operators.crunchy import CrunchyManager
@@ -15,6 +16,7 @@ from outlast.plugins.kubernetes.patroni_access import PodApiSecrets
 BY_RESOURCE: Final[dict[str, type[ResourceManager]]] = {
     "cloudnative-pg": CloudNativeManager,
     "crunchy": CrunchyManager,
+    "percona": PerconaManager,
 }
 """The operators that are asked through their resource."""
 

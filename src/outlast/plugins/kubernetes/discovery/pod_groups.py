@@ -12,6 +12,7 @@ from typing import Final
 from outlast.errors import ClusterError
 from outlast.plugins.kubernetes.discovery.source import KubernetesSource
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
+from outlast.plugins.kubernetes.operators._percona import Percona
 from outlast.plugins.kubernetes.operators.base import ClusterKind, PodGroup, owner_of
 from outlast.plugins.kubernetes.operators.cloudnative import CloudNativePG
 from outlast.plugins.kubernetes.operators.crunchy import Crunchy
@@ -21,7 +22,7 @@ from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 from outlast.plugins.kubernetes.variables import readable
 
-KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Crunchy(), Zalando(), PlainPatroni())
+KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Percona(), Crunchy(), Zalando(), PlainPatroni())
 """The first that recognises a pod has it, so plain Patroni comes after the operators that run Patroni."""
 LISTED_MAX: Final = 12
 _SELECT: Final = "specify one of these clusters, or select its pods with --selector LABEL=VALUE"
@@ -50,10 +51,11 @@ async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
     return replace(group, resource=await readable(kubectl, group.kind.resource_type, group.name) or {})
 
 
-async def _lasting_pods(kubectl: Kubectl, selector: str) -> list[Pod]:
+async def _lasting_pods(kubectl: Kubectl, selector: str, *options: str) -> list[Pod]:
     """Return the pods without those of jobs, those that have finished, and Outlast's own."""
     pods = sorted(
-        map(Pod.of, await kubectl.items("pods", selector)), key=lambda pod: (len(pod.name), pod.name)
+        map(Pod.of, await kubectl.items("pods", selector, *options)),
+        key=lambda pod: (len(pod.name), pod.name),
     )
     return [
         pod

@@ -66,7 +66,7 @@ class ResourceManager(ABC):
             if self.kind.cluster_of(pod) != self._resource:
                 raise WrongTargetError(f"the pod {pod.name} does not belong to the resource {self._resource}")
         try:
-            await self._request(pods[leader], ready[target] if target else None, list(ready.values()))
+            await self._request(pods[leader], ready[target] if target else None)
         except KubectlError as error:
             if error.failure is not KubectlFailure.FORBIDDEN:
                 raise
@@ -79,8 +79,8 @@ class ResourceManager(ABC):
             ) from error
 
     @abstractmethod
-    async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
-        """Ask for the switchover. standbys: those that are ready."""
+    async def _request(self, leader: Pod, target: Pod | None) -> None:
+        """Ask for the switchover. The caller has proved that the target is caught up."""
 
     async def _read(self) -> dict[str, Any]:
         """Return the resource. Raises WrongTargetError if it is that of other servers."""

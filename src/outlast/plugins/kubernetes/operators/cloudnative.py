@@ -101,7 +101,12 @@ class CloudNativeManager(ResourceManager):
         except KubectlError as error:
             raise ConnectionError(error.message) from error
 
-    async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
+    async def _request(self, leader: Pod, target: Pod | None) -> None:
+        if target is None:  # a pod is ready however far its server lags
+            raise ClusterError(
+                "no switchover was requested: CloudNativePG promotes the named standby without checking its lag, "
+                "and no standby was proven to be caught up"
+            )
         for _ in range(PATCH_ATTEMPTS):
             resource = await self._read()
             status = dig(resource, "status", {})
@@ -111,7 +116,7 @@ class CloudNativeManager(ResourceManager):
                     f"CloudNativePG does not yet report {leader.name} as a stable primary (currentPrimary is "
                     f"{current}, targetPrimary is {wanted})"
                 )
-            if await self._patch(resource, {"status": _promotion(status, (target or standbys[0]).name)}):
+            if await self._patch(resource, {"status": _promotion(status, target.name)}):
                 return
         raise ClusterError(
             f"the resource {self._resource} keeps being modified concurrently, so no switchover was requested"

@@ -13,7 +13,7 @@ import secrets
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, UnavailableError
 from outlast.plugins.attached.managers import MOVE_TIMEOUT_S
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.kubernetes import janitor
@@ -29,6 +29,7 @@ from outlast.plugins.kubernetes.operators.base import (
 from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
 from outlast.plugins.kubernetes.operators.patroni import patroni_settings, stored_settings
 from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.spec import Operator
 from outlast.systems.wait import wait_for
 
 LOG: Final = logging.getLogger(__name__)
@@ -45,7 +46,7 @@ _DATABASE: Final = {f"{PREFIX}/data": "postgres"}
 class Crunchy(ClusterKind):
     """Each user in the resource has a Secret; without any there is one that is named after the cluster."""
 
-    operator = "crunchy"
+    operator: Operator = "crunchy"
     title = "Crunchy"
     resource_type = f"postgresclusters.{PREFIX}"
 
@@ -63,6 +64,7 @@ class Crunchy(ClusterKind):
         names = [one["name"] for one in listed] or (
             [group.name] if group.resource else ["postgres", group.name]
         )
+        secret_names = {one["name"]: one.get("secretName") for one in listed}  # only Percona has this key
         scope = f"{group.name}-ha"
         return Layout(
             selector={_CLUSTER: group.name, **_DATABASE},
@@ -71,7 +73,10 @@ class Crunchy(ClusterKind):
             or dig(group.resource, "spec.port", 5432),
             logins=[
                 DatabaseLogin(
-                    name, "", f"{group.name}-pguser-{name}", optional=name != names[-1] and not listed
+                    name,
+                    "",
+                    secret_names.get(name) or f"{group.name}-pguser-{name}",
+                    optional=name != names[-1] and not listed,
                 )
                 for name in (*names, *filter(None, [user]))
             ],
@@ -100,6 +105,7 @@ class CrunchyManager(ResourceManager):
     checks_lag = True
     kind = Crunchy()
     system_id_path = "status.patroni.systemIdentifier"
+    _done_path = "status.patroni.switchover"
 
     async def sync_policy(self) -> SyncPolicy:
         """Return what Patroni's configuration states. Raises OSError if it cannot be read."""
@@ -111,7 +117,7 @@ class CrunchyManager(ResourceManager):
             raise ConnectionError("cannot read Patroni's configuration")
         return policy
 
-    async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
+    async def _request(self, leader: Pod, target: Pod | None) -> None:
         trigger = f"outlast-{secrets.token_hex(6)}"
         instance = target.labels[f"{PREFIX}/instance"] if target else None
         wanted = {"enabled": True, "type": "Switchover", "targetInstance": instance}
@@ -121,13 +127,14 @@ class CrunchyManager(ResourceManager):
         }
         for _ in range(PATCH_ATTEMPTS):
             resource = await self._read()
+            self._check_resource(resource)
             arguments = self._undo_arguments(resource, trigger)
             undo = janitor.register(
                 f"restore the spec of {self._resource}", self._kubectl.argv(*arguments), done_if=_NOT_OURS
             )
             try:
                 if await self._patch(resource, request):
-                    return await self._wait(trigger)
+                    return await self._wait(trigger, leader)
             except KubectlError as error:
                 if error.failure is KubectlFailure.FORBIDDEN:
                     arguments = []
@@ -138,12 +145,22 @@ class CrunchyManager(ResourceManager):
             f"the resource {self._resource} keeps being modified concurrently, so no switchover was requested"
         )
 
+    def _check_resource(self, resource: Mapping[str, Any]) -> None:
+        """Raise OutlastError if a request in this resource would not be carried out as written."""
+        if any(
+            owner["kind"] == "PerconaPGCluster" for owner in dig(resource, "metadata.ownerReferences", ())
+        ):
+            raise UnavailableError(
+                f"Percona's operator manages {self._resource}, and would overwrite a request in its PostgresCluster",
+                hint="attach the cluster again by its k8s:// URL; a switchover requires crVersion 2.3 or newer",
+            )
+
     def _undo_arguments(self, resource: Mapping[str, Any], trigger: str) -> list[str]:
         """Return kubectl's arguments that take a request back. They fail unless the request is still this one."""
         before = dig(resource, "spec.patroni.switchover")
         earlier = dig(resource, "metadata.annotations", {}).get(TRIGGER)
         if earlier and dig(before or {}, "enabled"):
-            if earlier != dig(resource, "status.patroni.switchover"):
+            if earlier != dig(resource, self._done_path):
                 raise ClusterError(f"the operator has not finished the switchover requested by {TRIGGER}")
             # The status will hold our value, and the operator would take the earlier one for a new request.
             LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
@@ -180,10 +197,13 @@ class CrunchyManager(ResourceManager):
                 return
         undo.dismiss()
 
-    async def _wait(self, trigger: str) -> None:
+    async def _is_done(self, trigger: str, leader: Pod) -> bool:
+        return bool(dig(await self._read(), self._done_path) == trigger)
+
+    async def _wait(self, trigger: str, leader: Pod) -> None:
         async def unmet() -> str:
             await asyncio.sleep(POLL_S)
-            done = dig(await self._read(), "status.patroni.switchover") == trigger
+            done = await self._is_done(trigger, leader)
             return (
                 ""
                 if done

@@ -1,0 +1,50 @@
+"""Finds the other databases on a node. CloudNativePG and Zalando can move every primary off a cordoned node."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Collection
+
+from outlast.plugins.kubernetes.discovery.pod_groups import _groups, _lasting_pods
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_removal import _RefusedError
+
+
+async def check_neighbors(
+    kubectl: Kubectl, machine: str, own_uids: Collection[str], allowed: Collection[str]
+) -> str:
+    """Describe the other databases that a cordon would affect. Raises UnavailableError unless all are allowed."""
+    try:
+        found = await _databases(kubectl, machine, own_uids)
+    except KubectlError as error:
+        if error.failure is not KubectlFailure.FORBIDDEN:
+            raise
+        found = {"*": "unknown, because Kubernetes does not permit you to list pods in all namespaces"}
+    if not found:
+        return f"no other database was found on the node {machine}"
+    affected = f"other databases that a cordon of the node {machine} may affect: {'; '.join(found.values())}"
+    if "*" not in allowed and found.keys() - allowed:
+        raise _RefusedError(
+            f"node_drain was refused; {affected}",
+            hint="an operator may move every primary off a cordoned node; to accept that, set "
+            f"kubernetes.drain_may_affect to {json.dumps(sorted({*allowed, *found}))} in the cluster file and "
+            "attach it again",
+        )
+    return f"{affected} (allowed by kubernetes.drain_may_affect)"
+
+
+async def _databases(kubectl: Kubectl, machine: str, own_uids: Collection[str]) -> dict[str, str]:
+    """Describe each by NAMESPACE/NAME. A standby counts too: it may be promoted, or have to restart on this node."""
+    by_namespace: dict[str, list[Pod]] = defaultdict(list)
+    for pod in await _lasting_pods(
+        kubectl, "", "--all-namespaces", f"--field-selector=spec.nodeName={machine}"
+    ):
+        if pod.uid not in own_uids:
+            by_namespace[pod.document["metadata"]["namespace"]].append(pod)
+    found: dict[str, list[str]] = defaultdict(list)
+    for namespace, pods in by_namespace.items():
+        for group in _groups(pods):
+            found[f"{namespace}/{group.name}"] += [f"{group.kind.title} pod {pod.name}" for pod in group.pods]
+    return {name: f"{name} ({', '.join(found[name])})" for name in sorted(found)}

@@ -1,0 +1,54 @@
+"""Percona's operator, a fork of Crunchy's with the same pod labels, Secrets and Services.
+
+It overwrites the PostgresCluster's annotations and ``spec.patroni`` with those of its own resource, so a switchover
+must be requested there. Source: ``PerconaPGCluster.ToCrunchy`` in the operator.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.kubernetes.operators.base import dig
+from outlast.plugins.kubernetes.operators.crunchy import Crunchy, CrunchyManager
+from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
+from outlast.plugins.kubernetes.pod import Pod
+
+GROUP: Final = "pgv2.percona.com"
+OWN_TRIGGER: Final = f"{GROUP}/trigger-switchover"
+
+
+class Percona(Crunchy):
+    """Version 2.3 and newer. The pods of older versions cannot be told from Crunchy's."""
+
+    operator = "percona"
+    title = "Percona"
+    resource_type = f"perconapgclusters.{GROUP}"
+
+    def cluster_of(self, pod: Pod) -> str:
+        """Return the cluster of an instance that Percona's operator manages."""
+        is_percona = pod.labels.get("app.kubernetes.io/managed-by") == "percona-postgresql-operator"
+        return super().cluster_of(pod) if is_percona else ""
+
+
+class PerconaManager(CrunchyManager):
+    """Makes Crunchy's request in the PerconaPGCluster."""
+
+    kind = Percona()
+    system_id_path = "status.patroni.status.systemIdentifier"
+    _done_path = "status.patroni.status.switchover"
+
+    def _check_resource(self, resource: Mapping[str, Any]) -> None:
+        # The operator copies both annotations to one key in random order, and each change is a new request.
+        if OWN_TRIGGER in dig(resource, "metadata.annotations", {}):
+            raise ClusterError(
+                f"{self._resource} has the annotation {OWN_TRIGGER}, so a request could cause repeated switchovers",
+                hint="remove the annotation once its switchover has finished",
+            )
+
+    async def _is_done(self, trigger: str, leader: Pod) -> bool:
+        """Older versions do not show Patroni's status in their resource, so a new primary counts too."""
+        pods = (await self._pods()).values()
+        has_moved = any(pod.role in PRIMARY_ROLES and pod.name != leader.name for pod in pods)
+        return has_moved or await super()._is_done(trigger, leader)
