@@ -86,7 +86,7 @@ def test_a_drain_needs_more_than_edit_and_ends_with_an_uncordon(
         document = yaml.load(file)
         document["kubernetes"]["drain_may_affect"] = ["default/billing"]
         yaml.dump(document, file)
-        assert outlast("attach", str(file)).code == 0
+        assert outlast("attach", str(file), "--allow", "load", "--allow", "faults=node_drain").code == 0
         planned = drill("node-drain", "--dry-run")
         assert planned.code == 0 and "default/billing" in planned.out, planned
         done = drill("node-drain", "--json")

@@ -30,7 +30,7 @@ async def check_neighbors(
             f"node_drain was refused; {affected}",
             hint="an operator may move every primary off a cordoned node; to accept that, set "
             f"kubernetes.drain_may_affect to {json.dumps(sorted({*allowed, *found}))} in the cluster file and "
-            "attach it again",
+            "attach it again with the same --allow options",
         )
     return f"{affected} (allowed by kubernetes.drain_may_affect)"
 
