@@ -20,10 +20,10 @@ _SHORT_SECRET_CHARS: Final = 12
 # Only the end of a name counts, so that settings such as password_encryption and passfile keep their values.
 _NAME: Final = (
     r"(?:password|(?<!\bpool_)passwd|passphrase|pwd|secrets?|token|credentials?|signature|salt"
-    r"|(?:auth|api|access|account|secret|private|encryption|license|signing)key|(?<![a-z])(?:pass|key|sig))"
+    r"|(?:auth|api|access|account|secret|private|encryption|license|signing)key|(?<![a-z])(?:pass|pw|key|sig))"
 )
 _SECRET_KEY: Final = re.compile(
-    rf"(?:{_NAME}|^auth|authorization)(?:_?\d+|_base|_hash)?$|password_(?!encr|file)", re.IGNORECASE
+    rf"(?:{_NAME}|^auth|authorization)(?:_?\d+|_base|_hash)?$|password_(?!encr|file|len)", re.IGNORECASE
 )
 _SECRET_VALUE: Final = re.compile(
     rf"""(?P<lead>
@@ -48,7 +48,7 @@ _SECRET_SHAPE: Final = re.compile(
     | SCRAM-SHA-256\$[\w:$=+/]+ | \bmd5[0-9a-f]{32}\b""",
     re.VERBOSE,
 )
-_FILE_KEY: Final = re.compile(r"(?:ssl|tls)\w*key$", re.IGNORECASE)
+_OTHER_KEY: Final = re.compile(r"(?:ssl|tls|partition|primary|shard|sort)\w*key$", re.IGNORECASE)
 _LOGGED_SECRET: Final = re.compile(r"://|(?i:password[= ]|secret\w*=|token=)")
 
 
@@ -87,6 +87,11 @@ def redacted_log(text: str, secrets: Iterable[str]) -> str:
     )
 
 
+def cut_at_secret(text: str) -> str:
+    """Return malformed text up to the name of a secret. A typo can put the secret anywhere after that name."""
+    return re.sub(rf"(?is)({_NAME})(?:[\s:=].+)", r"\1 …", text)
+
+
 def without(text: str, secrets: Iterable[str]) -> str:
     """Return a text without these secrets. A short one is hidden only as a whole word."""
     for secret in sorted(filter(None, secrets), key=len, reverse=True):
@@ -107,10 +112,16 @@ class _Redactor:
         if isinstance(value, Mapping):
             return {name: self.value(item, str(name)) for name, item in value.items()}
         if isinstance(value, list | tuple):  # among arguments, an option names the next one
-            names = [one if isinstance(one, str) and re.fullmatch(r"--[\w-]+", one) else key for one in value]
+            names = [
+                one if isinstance(one, str) and re.fullmatch(r"--[\w-]+|-u", one) else key for one in value
+            ]
             return [self.value(item, name) for name, item in zip([key, *names], value, strict=False)]
-        is_named = _SECRET_KEY.search(key) and not _FILE_KEY.search(key) and not key.startswith("--no-")
-        if value and value is not True and is_named and (key != "auth" or ":" in str(value)):
+        is_named = _SECRET_KEY.search(key) and not _OTHER_KEY.search(key) and not key.startswith("--no-")
+        if (
+            value
+            and value is not True
+            and (":" in str(value) if key in ("auth", "-u", "--user") else is_named)
+        ):
             self.found.append(str(value))
             return HIDDEN
         return self.text(value) if isinstance(value, str) else value

@@ -37,6 +37,23 @@ def test_an_error_does_not_quote_a_password(tmp_path, command, value):
     assert done.code == 64 and "cluster.yml" in done.err and CANARY not in done.err
 
 
+@pytest.mark.parametrize("typo", ["password %s", "password:%s", "password: a,%s", "password: {%s}"])
+def test_a_password_that_a_typo_turns_into_a_key_is_not_printed(tmp_path, typo):
+    files = edited(PATRONI, "restapi:\n", f"restapi:\n  authentication: {{username: a, {typo % CANARY}}}\n")
+    done = outlast_in_process("import", "-v", "--json", write(tmp_path, files))
+    assert done.code == 0 and CANARY not in done.out + done.err
+
+
+def test_show_and_export_hide_secrets(tmp_path):
+    cluster, drill = {"postgresql": {"parameters": NAMED}}, tmp_path / "drill.json"
+    workload = {"command": {"argv": ["curl", "--password", CANARY, "-u", f"me:{CANARY}"]}}
+    drill.write_text(json.dumps({"duration": 3, "cluster": cluster, "workload": workload}))
+    (tmp_path / "cluster.json").write_text(json.dumps(cluster))
+    for command in (["show", str(drill)], ["export", "config", str(tmp_path / "cluster.json")]):
+        done = outlast_in_process(*command, "--json")
+        assert "amqp://shop:REDACTED@queue" in done.out and CANARY not in done.out
+
+
 def test_a_run_uses_the_secrets_and_stores_none(tmp_path, monkeypatch):
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "out"))
     cluster, drill, page = tmp_path / "cluster.json", tmp_path / "drill.yaml", tmp_path / "out/report.html"

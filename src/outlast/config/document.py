@@ -17,7 +17,7 @@ from pathlib import Path as FilePath
 
 from pydantic import JsonValue
 
-from outlast._secrets import redacted_value, secrets_in, without
+from outlast._secrets import cut_at_secret, redacted_value, secrets_in, without
 from outlast.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, Path, ReadError
 from outlast.config.formats.base import VALUES_MAX as VALUES_MAX
 from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
@@ -206,7 +206,9 @@ def kind_of(value: object) -> str:
         case int() | float():
             return f"the number {value}"
         case str():
-            return f"the string {redacted_value(value)[:40]!r}" + ("…" if len(value) > 40 else "")
+            return f"the string {cut_at_secret(redacted_value(value[:1000]))[:40]!r}" + (
+                "…" if len(value) > 40 else ""
+            )
         case dict():
             return "a mapping"
         case list() | tuple():

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from outlast._secrets import HIDDEN, redacted_value, secrets_in
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option, set_option, with_option
 from outlast.cli.output import print_json, write_file
@@ -211,6 +212,8 @@ def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> Clu
     """Return the cluster of a file, a preset or a lab. Raises ConfigError."""
     from outlast.clusters.lookup import attach  # with the next: a history needs no cluster
     from outlast.config import load_cluster
+    from outlast.config.serialise import to_document
+    from outlast.config.stored import stored_cluster
 
     if (source is None) == (lab is None):
         raise ConfigError("specify a cluster file, a preset or --lab", key="export")
@@ -220,7 +223,14 @@ def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> Clu
             key="--set",
             hint="change the lab with 'outlast set' first",
         )
-    return attach(lab).spec if source is None else load_cluster(source, sets)
+    spec = attach(lab).spec if source is None else load_cluster(source, sets)
+    document = to_document(spec) | {"differences": []}
+    if not secrets_in(document):
+        return spec
+    ERR.print(
+        f"warning: the secrets in your settings are exported as {HIDDEN}; fill them in before you use the files"
+    )
+    return stored_cluster(redacted_value(document), spec.name)
 
 
 COMMANDS: Final = (export,)

@@ -7,6 +7,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from outlast._secrets import redacted_value
 from outlast.checkers.definition import LIMITS, Limit
 from outlast.cli.tools.catalogue import (
     ALERTS_DRILL,
@@ -47,7 +48,7 @@ def describe_drill(name: str) -> Description:
         "title": drill.title,
         "about": drill.description or comment,
         "suite": DRILLS[name].parent.name if name in DRILLS else None,
-        "cluster": {"preset": preset, **_cluster(spec), "settings": dict(drill.cluster.settings)},
+        "cluster": {"preset": preset, **_cluster(spec), "settings": redacted_value(drill.cluster.settings)},
         "route": drill.route,
         "needs": list(drill.needs),
         "workloads": [
@@ -56,7 +57,7 @@ def describe_drill(name: str) -> Description:
                 "clients": load.clients.follow,
                 "pinned": load.clients.pinned,
                 "rate_per_s": load.rate_per_s,
-                "params": dict(load.params),
+                "params": redacted_value(load.params),
             }
             for load in drill.workloads()
         ],

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from pydantic import JsonValue
 
-from outlast._secrets import HIDDEN, redacted_value, secrets_in
+from outlast._secrets import HIDDEN, cut_at_secret, redacted_value, secrets_in
 from outlast.config.document import Document, parse_document, read_text
 from outlast.config.formats.base import Lines
 from outlast.config.formats.templates import first_statement, unfilled
@@ -53,6 +53,10 @@ class At:
     file: str
     line: int | None
     key: str
+
+    def __post_init__(self) -> None:
+        if not self.key.replace(".", "").isidentifier():
+            object.__setattr__(self, "key", cut_at_secret(self.key))
 
     def error(self, message: str, *, hint: str | None = None) -> ConfigError:
         """Return the error that names this place."""

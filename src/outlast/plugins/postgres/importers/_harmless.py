@@ -73,4 +73,7 @@ _OPAQUE: Final = re.compile(r"://|(?=[A-Za-z+=]*\d)(?=\d*[A-Za-z])[A-Za-z0-9+=]{
 
 def may_hold_secret(name: str, value: object) -> bool:
     """Return whether a custom parameter or tag is better left out. Any URL or random string may be a credential."""
-    return is_secret(name) or bool(secrets_in(value, name) or _OPAQUE.search(str(value)[:4096]))
+    is_small = re.fullmatch(r"\d{,6} ?[a-zB]{,3}|(?i:true|false)", str(value))  # such as token_ttl = 30min
+    return (is_secret(name) and not is_small) or bool(
+        secrets_in(value, name) or _OPAQUE.search(str(value)[:4096])
+    )

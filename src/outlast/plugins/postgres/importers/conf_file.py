@@ -44,7 +44,7 @@ def _expanded(source: Source, draft: Draft, seen: list[Path]) -> Iterator[Assign
         if not text.strip() or text.lstrip().startswith("#"):
             continue
         match = _LINE.fullmatch(text.strip())
-        if match is None:
+        if match is None or re.fullmatch(r"'[^']*", match[3] or ""):
             template = "{{" in text or "{%" in text
             raise At(source.file, number, "").error(
                 "this line is an unrendered template" if template else "syntax error",

@@ -158,7 +158,7 @@ def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
         return "your WAL archive is not available in the lab; set backup=on to add one"
     if "." in name and may_hold_secret(name, value):
         return SECRET_LEFT_OUT
-    if is_secret(name) and name != "password_encryption":
+    if "." not in name and is_secret(name) and name != "password_encryption":
         return "passwords are not imported; the lab generates its own"
     if "{{" in str(value):
         return (

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 
 from pydantic import JsonValue
 
@@ -87,8 +88,13 @@ class Walk:
         for leaf in list(self._leaves(self.get_unseen(*path), path)):
             self._seen.add(leaf)
             secret = any(is_secret(str(part)) for part in leaf)
+            # An unquoted brace or comma turns a password, or its end, into a key without a value.
+            siblings = self.get_unseen(*leaf[:-1])
+            is_stray = self.get_unseen(*leaf) is None and (
+                secret or (isinstance(siblings, dict) and any(map(is_secret, siblings)))
+            )
             self.draft.leave_out(
-                self.at(*leaf),
+                replace(self.at(*leaf), key=dotted(leaf[:-1])) if is_stray else self.at(*leaf),
                 "passwords and keys are not imported; run `outlast credentials` to see the generated ones"
                 if secret
                 else why,
