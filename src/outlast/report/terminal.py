@@ -42,7 +42,12 @@ def print_verdict(console: Console, run: RunReport, reference: str = "") -> None
     """
     out, summary = Lines(console), summarize(run)
     _overview(out, run, summary)
-    faults = list(map(fault_line, run.faults))
+    faults = [
+        f"{one.fault} on {', '.join(one.targets)} did not take effect: {one.evidence}"
+        if one.effective is False and not one.ending
+        else fault_line(one)
+        for one in run.faults
+    ]
     if len(faults) > FAULTS_MAX:
         kinds = dict.fromkeys(fault.fault for fault in run.faults)
         faults = [f"{len(faults):,} injected ({', '.join(kinds)})"]

@@ -151,6 +151,8 @@ class Injections:
         except asyncio.CancelledError:
             if opened is not None:
                 self._record_cut_off(opened)
+            else:
+                self._say(f"{kind.name} on {', '.join(aim)} was not injected: the workload ended first")
             self._keep_unhealed(opened)
             raise
         assert opened is not None
