@@ -1,0 +1,1 @@
+"""Runs the user's own files, unchanged, on sealed hosts that have the same names, addresses and paths."""

@@ -1,0 +1,136 @@
+"""Reads systemd's service units. Sources: systemd.unit(5), systemd.service(5), systemd.exec(5), systemd.preset(5)."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from pathlib import PurePosixPath
+from typing import Final, NamedTuple
+
+UNIT_DIRECTORIES: Final = ("/etc/systemd/system", "/usr/lib/systemd/system")
+_SECONDS: Final = {"ms": 0.001, "msec": 0.001, "m": 60, "min": 60, "minutes": 60, "h": 3600, "d": 86400}
+
+
+class Directive(NamedTuple):
+    """A line of a unit file."""
+
+    value: str
+    path: str
+    line: int
+
+
+@dataclass(slots=True)
+class Unit:
+    """A service, with its drop-ins. name: without ``.service``."""
+
+    name: str
+    directives: dict[str, list[Directive]] = field(default_factory=dict)
+
+    def all(self, *keys: str) -> list[str]:
+        """Return every value of some directives."""
+        return [one.value for key in keys for one in self.directives.get(key, ())]
+
+    def get(self, key: str, default: str = "") -> str:
+        """Return the value that counts."""
+        return [default, *self.all(key)][-1]
+
+    def is_on(self, key: str) -> bool:
+        """Return a switch."""
+        return self.get(key).lower() in ("1", "yes", "true", "on")
+
+    def related(self, *keys: str) -> list[str]:
+        """Return the services that directives such as ``After`` name."""
+        names = " ".join(self.all(*keys)).split()
+        return [name.removesuffix(".service") for name in names if name.endswith(".service")]
+
+    def seconds(self, *keys: str, default: float) -> float:
+        """Return the last of some time spans; 0 for infinity."""
+        spans = self.all(*keys)
+        parts = re.findall(r"(\d+(?:\.\d+)?) *([a-z]*)", spans[-1]) if spans else [(default, "")]
+        return sum(float(number) * _SECONDS.get(suffix, 1) for number, suffix in parts)
+
+    def environment(self, read: Callable[[str], str]) -> dict[str, str]:
+        """Return its variables. read: returns a file's text, or "" if it is missing."""
+        variables = dict(word.partition("=")[::2] for line in self.all("Environment") for word in split(line))
+        for path in self.all("EnvironmentFile"):
+            text = read(path.lstrip("-")).replace("\\\n", "")
+            for name, value in re.findall(r"^[ \t]*(\w+)[ \t]*=(.*)", text, re.MULTILINE):
+                variables[name] = " ".join(split(value))
+        return variables
+
+
+def split(line: str) -> list[str]:
+    """Split a line into its arguments, even if a quote is not closed."""
+    try:
+        return shlex.split(line)
+    except ValueError:
+        return line.split()
+
+
+def command(line: str, variables: Mapping[str, str]) -> tuple[str, list[str]]:
+    """Return the prefix of an ``Exec`` line, such as ``-`` or ``+``, and its arguments."""
+    rest, argv = line.lstrip("-+!:"), []
+    for word in split(rest):
+        if re.fullmatch(r"\$\w+", word):
+            argv += split(variables.get(word[1:], ""))
+        else:
+            argv.append(
+                re.sub(r"\$\$|\$\{(\w+)\}", lambda one: variables.get(one[1], "") if one[1] else "$", word)
+            )
+    return line.removesuffix(rest), argv
+
+
+def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostname: str) -> Unit | None:
+    """Return a service, or None if it is missing or masked. paths: all files of the host that may be units."""
+    prefix, at, instance = name.partition("@")
+    known = set(paths)
+    places = [f"{directory}/{stem}.service" for stem in (name, prefix + at) for directory in UNIT_DIRECTORIES]
+    main = next((path for path in places if path in known), None)
+    if main is None or not read(main):
+        return None
+    drop_ins = {
+        PurePosixPath(path).name: path
+        for place in reversed(places)
+        for path in known
+        if fnmatchcase(path, f"{place}.d/*.conf")
+    }
+    specifiers = {
+        "%": "%",
+        "H": hostname,
+        "l": hostname,
+        "i": instance,
+        "I": instance.replace("-", "/"),
+        "p": prefix,
+    }
+    specifiers |= {
+        "N": name,
+        "n": f"{name}.service",
+        "t": "/run",
+        "S": "/var/lib",
+        "L": "/var/log",
+        "E": "/etc",
+    }
+    unit = Unit(name)
+    for path in (main, *(drop_ins[key] for key in sorted(drop_ins))):
+        text = read(path).replace("\r\n", "\n")
+        for line in re.finditer(r"^[ \t]*(\w+)[ \t]*=((?:.*\\\n(?:[ \t]*[#;].*\n)*)*.*)", text, re.MULTILINE):
+            value = re.sub(r"\\\n(?:[ \t]*[#;].*\n)*", " ", line[2]).strip()
+            value = re.sub("%(.)", lambda one: specifiers.get(one[1], one[0]), value)
+            directive = Directive(value, path, text.count("\n", 0, line.start()) + 1)
+            unit.directives[line[1]] = [*unit.directives.get(line[1], ()), directive] if value else []
+    return unit
+
+
+def enabled_units(paths: Iterable[str], read: Callable[[str], str]) -> list[str]:
+    """Return the services that presets and ``.wants`` directories enable."""
+    decided: dict[str, bool] = {}
+    for path in sorted(paths):
+        if fnmatchcase(path, "/etc/systemd/system/*.target.wants/*.service"):
+            decided[PurePosixPath(path).stem] = True
+        elif fnmatchcase(path, "/etc/systemd/system-preset/*.preset"):
+            for verb, name in re.findall(r"^\s*(enable|disable)\s+(\S+)\.service", read(path), re.MULTILINE):
+                decided.setdefault(name, verb == "enable")
+    return [name for name, is_enabled in decided.items() if is_enabled]

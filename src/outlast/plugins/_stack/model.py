@@ -1,0 +1,103 @@
+"""A stack: the hosts of a cluster, each with its addresses and with files at their real paths."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from ipaddress import IPv4Interface
+from typing import Final
+
+from outlast.history._lab_differences import LabDifference
+from outlast.sdk import Source
+
+CLIENT: Final = "client"
+"""The name, in the ``hosts`` file, of the host that runs the workload."""
+FIRST_BOOT: Final = "/etc/first-boot.sh"
+"""What an administrator did once by hand. It runs as postgres, on one host after another."""
+LIVE_SETTINGS: Final = "patroni-live.yml"
+"""Beside the ``hosts`` file: the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
+
+
+@dataclass(frozen=True, slots=True)
+class HostFile:
+    """A file of a host. origin: its path on this machine, or "" if the lab supplied it."""
+
+    content: bytes
+    origin: str = ""
+    is_executable: bool = False
+
+    @property
+    def text(self) -> str:
+        """Its content as text."""
+        return self.content.decode("utf-8-sig", errors="replace")
+
+
+@dataclass(slots=True)
+class StackHost:
+    """A host. addresses: the first is its main one, and all are on ``device``. files: by absolute path."""
+
+    name: str
+    addresses: list[IPv4Interface]
+    device: str = "eth0"
+    files: dict[str, HostFile] = field(default_factory=dict)
+
+    @property
+    def address(self) -> str:
+        """Its main address."""
+        return str(self.addresses[0].ip)
+
+    def text(self, path: str) -> str:
+        """Return a file's text, or "" if the host has no such file."""
+        return self.files[path].text if path in self.files else ""
+
+    def source(self, path: str) -> Source:
+        """Return a file under the name by which the user knows it."""
+        origin = self.files[path].origin if path in self.files else ""
+        return Source(origin or f"{self.name}:{path}", self.text(path))
+
+    def matching(self, pattern: str) -> list[str]:
+        """Return the paths that match a pattern, in which ``*`` also matches a slash."""
+        return sorted(path for path in self.files if fnmatchcase(path, pattern))
+
+    def supply(self, path: str, text: str) -> None:
+        """Add a file unless the host has it."""
+        self.files.setdefault(path, HostFile(text.encode(), is_executable=text.startswith("#!")))
+
+
+@dataclass(slots=True)
+class Stack:
+    """A cluster's hosts.
+
+    Attributes:
+        origin: The directory or first file, for messages.
+        hosts: The first that runs PostgreSQL starts as the primary.
+        names: The address of every name that resolves in the lab, besides the hosts' own.
+        client: The address of the workload's host; None for a free one beside the first host.
+        live_settings: See ``LIVE_SETTINGS``.
+        differences: What was supplied, and what the lab cannot run.
+    """
+
+    origin: str
+    hosts: list[StackHost] = field(default_factory=list)
+    names: dict[str, str] = field(default_factory=dict)
+    client: IPv4Interface | None = None
+    live_settings: HostFile | None = None
+    differences: list[LabDifference] = field(default_factory=list)
+
+    def address_of(self, name: str) -> str:
+        """Return the address that a name has in the lab. Anything else is returned unchanged."""
+        return ({host.name: host.address for host in self.hosts} | self.names).get(name, name)
+
+    def differ(
+        self, file: str, yours: str, lab: str, *, line: int | None = None, decisive: bool = True
+    ) -> None:
+        """Record a difference once."""
+        difference = LabDifference(file=file, line=line, yours=yours, lab=lab, decisive=decisive)
+        if difference not in self.differences:
+            self.differences.append(difference)
+
+    def digest(self) -> str:
+        """Return a short hash of the user's files."""
+        files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
+        return hashlib.sha256(repr([file.content for file in files]).encode()).hexdigest()[:8]

@@ -1,0 +1,184 @@
+"""Which programs a host runs, and with which configuration files."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import Any, Final
+
+from outlast.plugins._stack.guest.units import Unit, command, enabled_units, load_unit, split
+from outlast.plugins._stack.model import Stack, StackHost
+
+STORES: Final = ("etcd", "consul", "zookeeper")
+_RELOAD: Final = "ExecReload=/bin/kill -HUP $MAINPID"
+_CLUSTER: Final = "/usr/bin/pg_ctlcluster --skip-systemctl-redirect"
+DEFAULT_UNITS: Final = {
+    "etcd": "User=etcd; Type=notify; Restart=on-abnormal; EnvironmentFile=-/etc/default/etcd; "
+    "Environment=ETCD_NAME=%H ETCD_DATA_DIR=/var/lib/etcd/default; ExecStart=/usr/bin/etcd $DAEMON_ARGS",
+    "consul": f"User=consul; Restart=on-failure; ExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d; {_RELOAD}",
+    "zookeeper": "User=zookeeper; ExecStart=/usr/bin/java -Xmx256m -cp /usr/share/java/zookeeper.jar "
+    "org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/conf/zoo.cfg",
+    "patroni": "User=postgres; Restart=on-failure; KillMode=process; TimeoutSec=30; "
+    f"EnvironmentFile=-/etc/patroni_env.conf; ExecStart=/usr/bin/patroni CONFIG; {_RELOAD}",
+    "postgresql@": f"User=postgres; Type=forking; PIDFile=/run/postgresql/%i.pid; PartOf=postgresql.service; "
+    f"ExecStart={_CLUSTER} %i start; ExecStop={_CLUSTER} -m fast %i stop; ExecReload={_CLUSTER} %i reload",
+    "repmgrd": f"User=postgres; ExecStart=/usr/bin/repmgrd -f CONFIG --daemonize=false; {_RELOAD}",
+    "pgpool2": f"User=postgres; KillSignal=SIGINT; ExecStart=/usr/sbin/pgpool -n -f CONFIG; {_RELOAD}",
+    "pgbouncer": f"User=postgres; KillSignal=SIGINT; ExecStart=/usr/sbin/pgbouncer CONFIG; {_RELOAD}",
+    "haproxy": "Restart=always; KillMode=mixed; SuccessExitStatus=143; ExecReload=/bin/kill -USR2 $MAINPID; "
+    "ExecStart=/usr/sbin/haproxy -W -db -f CONFIG -p /run/haproxy.pid",
+    "keepalived": f"ExecStart=/usr/sbin/keepalived --dont-fork -f CONFIG; {_RELOAD}",
+    "vip-manager": "Restart=on-failure; ExecStart=/usr/bin/vip-manager --config=CONFIG",
+}
+"""For a host that has no unit of its own. They restart as Debian's do. CONFIG stands for the program's file."""
+_CONFIGS: Final = {
+    "patroni": ("/etc/patroni/config.yml", "/etc/patroni/patroni.y*ml", "/etc/patroni*.y*ml"),
+    "repmgrd": ("/etc/repmgr.conf", "*/repmgr.conf"),
+    "pgpool": ("/etc/pgpool2/pgpool.conf", "*/pgpool.conf"),
+    "pgbouncer": ("/etc/pgbouncer/pgbouncer.ini", "*/pgbouncer.ini"),
+    "haproxy": ("/etc/haproxy/haproxy.cfg", "*/haproxy.cfg"),
+    "keepalived": ("/etc/keepalived/keepalived.conf", "*/keepalived.conf"),
+    "vip-manager": ("/etc/default/vip-manager.yml", "*/vip-manager*.y*ml"),
+    "postgres": ("*/postgresql.conf",),
+    "etcd": ("/etc/default/etcd",),
+    "consul": ("/etc/consul*",),
+    "zookeeper": ("*/zoo.cfg",),
+}
+_ALIASES: Final = {
+    **dict.fromkeys(("postgresql", "postmaster", "pg_ctl", "pg_ctlcluster"), "postgres"),
+    **{"pgpool2": "pgpool", "repmgr": "repmgrd", "zkServer.sh": "zookeeper"},
+}
+_HONOURED: Final = re.compile(
+    r"Exec(Start(Pre|Post)?|Stop(Post)?|Reload)|Type|User|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit"
+    r"|Restart(Sec)?|SuccessExitStatus|StartLimit(Burst|Interval(Sec)?)|Kill(Mode|Signal)|Timeout(Start|Stop)?Sec"
+    r"|After|Before|Wants|Requires|PartOf|PermissionsStartOnly|(Runtime|State|Logs)Directory"
+    r"|(Condition|Assert)(PathExists|FileNotEmpty)|Description|Documentation|WantedBy"
+)
+_HARMLESS: Final = re.compile(
+    r"Group|Alias|Limit\w+|OOMScoreAdjust|Nice|IOScheduling\w+|Standard(Output|Error)|Syslog\w+|UMask|NotifyAccess"
+    r"|\w+DirectoryMode|RuntimeDirectoryPreserve|RequiresMountsFor|BindReadOnlyPaths|TasksMax|ReloadPropagatedFrom"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class HostService:
+    """An enabled service. program: such as ``patroni``, or "" for an unknown one. config: its main file, or ""."""
+
+    host: StackHost
+    unit: Unit
+    program: str
+    argv: list[str]
+    config: str
+
+    def yaml(self) -> dict[str, Any]:
+        """Return its configuration as YAML. Raises ConfigError."""
+        return dict(self.host.source(self.config).yaml([]).data) if self.config else {}
+
+    def settings(self) -> dict[str, str]:
+        """Return its ``name = value`` lines, with those of included files. A name follows its ``[section]``."""
+        return _settings(self.host, self.config, "", 0)
+
+
+def dig(document: object, *path: str) -> Any:
+    """Return the value at a path of keys, or None."""
+    for key in path:
+        document = document.get(key) if isinstance(document, Mapping) else None
+    return document
+
+
+def _settings(host: StackHost, path: str, section: str, depth: int) -> dict[str, str]:
+    """Skip what does not parse: the program itself will report that."""
+    found: dict[str, str] = {}
+    for line in map(str.strip, host.text(path).splitlines()):
+        if header := re.match(r"\[(\w+)\]", line):
+            section = f"{header[1]}."
+        elif entry := re.match(r"([%\w*.-]+)\s*=?\s*(?:'((?:[^']|'')*)'|([^#]*))", line):
+            name, value = entry[1], (entry[2] or entry[3] or "").strip()
+            if name.lstrip("%").startswith("include") and depth < 4:
+                target = str(PurePosixPath(path).parent / value)
+                for other in host.matching(f"{target}/*.conf") or [target]:
+                    found |= _settings(host, other, section, depth + 1)
+            else:
+                found[section + (name if section == "databases." else name.lower())] = value
+    return found
+
+
+def _usual_config(host: StackHost, program: str) -> str:
+    return next((path for pattern in _CONFIGS.get(program, ()) for path in host.matching(pattern)), "")
+
+
+def supply_units(host: StackHost) -> None:
+    """Give a host the default units that it lacks."""
+    for name, lines in DEFAULT_UNITS.items():
+        program = _ALIASES.get(name, name)
+        config = _usual_config(host, program) or _CONFIGS.get(program, ("",))[0]
+        text = "\n".join(["[Service]", *lines.split("; "), ""]).replace("CONFIG", config)
+        host.supply(f"/usr/lib/systemd/system/{name}.service", text)
+    clusters = [
+        "-".join(path.split("/")[3:5]) for path in host.matching("/etc/postgresql/*/*/postgresql.conf")
+    ]
+    wanted = " ".join(f"postgresql@{name}.service" for name in clusters)
+    host.supply(
+        "/usr/lib/systemd/system/postgresql.service",
+        f"[Unit]\nWants={wanted}\nAfter={wanted}\n[Service]\nType=oneshot\nRemainAfterExit=on\n",
+    )
+
+
+def services_of(host: StackHost) -> list[HostService]:
+    """Return the services that start when a host boots."""
+    services, names = [], enabled_units(host.files, host.text)
+    for name in names:  # grows while it is walked
+        if (unit := load_unit(name, host.files, host.text, host.name)) is None:
+            continue
+        names += [other for other in unit.related("Wants", "Requires") if other not in names]
+        argv = command(unit.get("ExecStart"), unit.environment(host.text))[1]
+        words = [part.rpartition("=")[2] for word in argv for part in split(word)]
+        guesses = [*(PurePosixPath(word).name for word in words[:1]), re.sub(r"[-@]\d.*|@.*", "", name)]
+        program = next((one for guess in guesses if (one := _ALIASES.get(guess, guess)) in _CONFIGS), "")
+        paths = (path for word in words[1:] for path in (word, f"{word}/postgresql.conf"))
+        stated = next(
+            (path for path in paths if path in host.files and not host.text(path).startswith("#!")), ""
+        )
+        services.append(HostService(host, unit, program, argv, stated or _usual_config(host, program)))
+    return services
+
+
+def running(stack: Stack, *programs: str) -> list[HostService]:
+    """Return the services of some programs, in the order of their hosts."""
+    return [service for host in stack.hosts for service in services_of(host) if service.program in programs]
+
+
+def note_units(stack: Stack) -> None:
+    """Record the units that the lab supplies or lacks, and the directives that its service manager ignores."""
+    for host in stack.hosts:
+        services = services_of(host)
+        for name in sorted(set(enabled_units(host.files, host.text)) - {one.unit.name for one in services}):
+            stack.differ(
+                host.name, f"{name}.service is enabled, but has no unit file", "the lab does not start it"
+            )
+        for path in host.files:
+            if re.fullmatch(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*", path):
+                stack.differ(
+                    host.source(path).file, "this file starts something", "the lab starts only services"
+                )
+        for service in services:
+            _note_unit(stack, host, service.unit)
+
+
+def _note_unit(stack: Stack, host: StackHost, unit: Unit) -> None:
+    if unit.name in DEFAULT_UNITS and not any(
+        host.files[one.path].origin for one in unit.directives.get("ExecStart", ())
+    ):
+        lab = f"the lab supplies one with Restart={unit.get('Restart', 'no')}"
+        stack.differ(host.name, f"there is no {unit.name}.service", lab, decisive=False)
+    for key, lines in unit.directives.items():
+        for one in () if _HONOURED.fullmatch(key) else lines:
+            stack.differ(
+                host.source(one.path).file,
+                key,
+                "the lab's service manager ignores it",
+                line=one.line,
+                decisive=not _HARMLESS.fullmatch(key),
+            )
