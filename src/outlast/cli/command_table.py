@@ -65,7 +65,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "examples": ("tools.example_files", "Copy the example clusters, drills, applications and CI jobs"),
         "validate": ("tools.validate", "Validate a cluster file or a drill file"),
         "import": ("tools.imports", "Create a cluster file from your existing configuration"),
-        "install": ("tools.install", "Download and install a PostgreSQL version"),
+        "install": ("tools.install", "Download PostgreSQL or another program"),
         "image": ("tools.images", "Build, list or remove the Docker images for labs"),
         "clean": ("tools.clean", "Show or remove stored runs and the cache"),
         "bench": ("tools.bench", "Benchmark Outlast against similar tools"),

@@ -1,4 +1,4 @@
-"""``outlast install``: fetches a PostgreSQL version that the machine lacks."""
+"""``outlast install``: fetches a PostgreSQL version or another program that the machine lacks."""
 
 from __future__ import annotations
 
@@ -9,21 +9,34 @@ import click
 from outlast.cli.console import Reporter
 from outlast.cli.options import json_option
 from outlast.cli.output import asynchronous, print_json, say
+from outlast.plugins._stack.packages import PACKAGES, install_program, program_folder
 from outlast.plugins.postgres.builds.fetch import fetch, fetched
 from outlast.plugins.postgres.builds.install import find
 
 
 @click.command()
-@click.argument("program", type=click.Choice(["postgresql"], case_sensitive=False), metavar="postgresql")
-@click.argument("version")
+@click.argument(
+    "program", type=click.Choice(["postgresql", *PACKAGES], case_sensitive=False), metavar="PROGRAM"
+)
+@click.argument("version", required=False)
 @json_option
 @asynchronous
-async def install(program: str, version: str, as_json: bool) -> None:
-    """Download PostgreSQL from conda-forge into the cache, with OpenSSL and contrib. Root is not required.
+async def install(program: str, version: str | None, as_json: bool) -> None:
+    """Download a program into the cache, unless it is already there. Root is not required.
 
-    VERSION is a major version such as 17, or an exact version such as 17.4. A version that is already in the cache
-    is not downloaded again.
+    postgresql comes from conda-forge, with OpenSSL and contrib. It requires a VERSION, such as 17 or 17.4.
+
+    The other programs are for clusters that run your own files, and take no VERSION. consul comes from conda-forge.
+    These come from the machine's apt sources: arping, curl, haproxy, iproute2, keepalived, openssh, pgbackrest,
+    pgbouncer, pgpool, psmisc, repmgr, rsync, vip-manager and zookeeper.
     """
+    if program in PACKAGES:
+        if version is not None:
+            raise click.UsageError(f"{program} takes no VERSION: only postgresql does")
+        await _install_other(program, as_json)
+        return
+    if version is None:
+        raise click.UsageError("postgresql requires a VERSION, such as 17 or 17.4")
     was_there = fetched(version) is not None
     with Reporter("install") as progress:
         build = await fetch(version, progress)
@@ -48,6 +61,15 @@ async def install(program: str, version: str, as_json: bool) -> None:
             "or a required library"
         )
         say(f"to use this build instead, pass: --bin postgres={build.bin_dir}")
+
+
+async def _install_other(program: str, as_json: bool) -> None:
+    with Reporter("install") as progress:
+        is_new = await install_program(program, progress)
+    if as_json:
+        print_json({"program": program, "directory": str(program_folder(program)), "fetched": is_new})
+    else:
+        say(f"{program} is {'now' if is_new else 'already'} installed in {program_folder(program)}")
 
 
 COMMANDS: Final = (install,)

@@ -1,6 +1,6 @@
-"""The child process of fetch.py: installs conda-forge's PostgreSQL with py-rattler.
+"""The child process of fetch.py: installs a package of conda-forge with py-rattler.
 
-Arguments: VERSION STAGING TIMEOUT_S. On success it prints the exact version, and the build is in STAGING/<that>,
+Arguments: VERSION STAGING TIMEOUT_S PACKAGE. It prints the exact version, and the build is in STAGING/<that>,
 prepared to run from STAGING/../<that>. On failure stderr has the reason on one line and a hint on the next.
 """
 
@@ -30,7 +30,7 @@ _HINT: Final = (
 _CREDENTIALS: Final = re.compile(r"(?<=://)[^/\s]*@|(?<=/t/)[^/\s]+/")
 
 
-async def download(version: str, staging: Path) -> str:
+async def download(version: str, staging: Path, package: str = PACKAGE) -> str:
     """Install the newest build of a version below staging, and return its exact version."""
     settings = conda_settings(os.environ)
     os.environ.update(settings.environment)
@@ -41,16 +41,17 @@ async def download(version: str, staging: Path) -> str:
     platforms = [rattler.Subdir.current(), rattler.Subdir("noarch")]
     try:
         async with asyncio.timeout(INDEX_TIMEOUT_S):
-            index = await gateway.query([channel], platforms, [PACKAGE], recursive=False)
+            index = await gateway.query([channel], platforms, [package], recursive=False)
     except TimeoutError:
         raise UnavailableError(
             f"timed out after {INDEX_TIMEOUT_S} s while downloading the package index", hint=_HINT
         ) from None
-    _check_offered(version, {str(record.version) for records in index for record in records})
+    if version:
+        _check_offered(version, {str(record.version) for records in index for record in records})
     try:
         records = await rattler.solve(
             [channel],
-            [f"{PACKAGE} {version}.*"],
+            [f"{package} {version}.*" if version else package],
             gateway=gateway,
             virtual_packages=rattler.VirtualPackage.detect(),
         )
@@ -58,7 +59,7 @@ async def download(version: str, staging: Path) -> str:
         raise UnavailableError(
             f"no build is compatible with this machine: {error}", hint="try another version"
         ) from error
-    exact = next(str(record.version) for record in records if record.name.normalized == PACKAGE)
+    exact = next(str(record.version) for record in records if record.name.normalized == package)
     await rattler.install(
         records,
         staging / exact,
@@ -90,14 +91,16 @@ def _check_offered(version: str, offered: set[str]) -> None:
 
 def main() -> None:
     """Download, report the result, and exit."""
-    version, staging, timeout_s = sys.argv[1:]
+    version, staging, timeout_s, package = sys.argv[1:]
     signal.alarm(int(timeout_s) + 5)  # ends this process if its parent was killed
     code = 1
     try:
-        print(asyncio.run(download(version, Path(staging))), flush=True)
+        print(asyncio.run(download(version, Path(staging), package)), flush=True)
         code = 0
     except Exception as error:  # noqa: BLE001 - py-rattler's errors have no common base class
         reason, hint = (error.message, error.hint) if isinstance(error, OutlastError) else (str(error), _HINT)
+        if package != PACKAGE:
+            hint = _HINT.partition(";")[0]
         print(
             _CREDENTIALS.sub("", " ".join(reason.split())), hint or "", sep="\n", file=sys.stderr, flush=True
         )

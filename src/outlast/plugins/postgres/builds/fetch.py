@@ -80,12 +80,12 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
     return PostgresInstall(exact, folder / exact / "bin", FETCHED)
 
 
-async def _download(version: str, staging: Path) -> str:
+async def _download(version: str, staging: Path, program: str = "PostgreSQL") -> str:
     """Install a build in a directory of staging that is named after its exact version, and return that name."""
     timeout_s = scaled(FETCH_TIMEOUT_S)
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-P", "-m", "outlast.plugins.postgres.builds.conda_download"),
-        *(version, str(staging), str(round(timeout_s))),
+        *(version, str(staging), str(round(timeout_s)), program.lower()),
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
@@ -102,8 +102,9 @@ async def _download(version: str, staging: Path) -> str:
     if process.returncode == 0 and out:
         return out.decode().strip()
     reason, _, hint = err.decode(errors="replace").strip().partition("\n")
+    wanted = f"{program} {version}".strip()
     raise UnavailableError(
-        f"cannot fetch PostgreSQL {version} from conda-forge: "
+        f"cannot fetch {wanted} from conda-forge: "
         + (reason or f"the download exited with status {process.returncode}"),
         hint=hint or None,
     )

@@ -1,0 +1,106 @@
+"""Unpacks programs into the cache without root. Sealed hosts see every ``programs/NAME/usr`` over ``/usr``."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from outlast import extras
+from outlast.errors import UnavailableError
+from outlast.files import exclusive_lock
+from outlast.hosts.state import cache_folder
+from outlast.plugins._stack.local import output_of
+from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S, _download
+
+PACKAGES: Final = {
+    "arping": ("iputils-arping",),
+    "consul": (),
+    "curl": ("curl",),
+    "haproxy": ("haproxy",),
+    "iproute2": ("iproute2",),
+    "keepalived": ("keepalived",),
+    "openssh": ("openssh-client", "openssh-server"),
+    "pgbackrest": ("pgbackrest",),
+    "pgbouncer": ("pgbouncer",),
+    "pgpool": ("pgpool2",),
+    "psmisc": ("psmisc",),
+    "repmgr": ("repmgr",),
+    "rsync": ("rsync",),
+    "vip-manager": ("vip-manager",),
+    "zookeeper": ("zookeeper",),
+}
+"""Debian's packages for each program. A program without any comes from conda-forge."""
+
+
+def program_folder(name: str) -> Path:
+    """Return a program's directory in the cache, which is either complete or absent."""
+    return cache_folder() / "programs" / name
+
+
+async def install_program(name: str, progress: Callable[[str], None]) -> bool:
+    """Fetch a program unless it is in the cache, and return whether it was fetched. Raises UnavailableError."""
+    folder = program_folder(name)
+    folder.parent.mkdir(exist_ok=True)
+    busy = f"another process is still fetching {name}"
+    async with exclusive_lock(folder.with_name(f".{name}.lock"), FETCH_TIMEOUT_S, busy):
+        if folder.exists():
+            return False
+        progress(f"fetching {name}")
+        staging = folder.with_name(f".partial-{name}")
+        shutil.rmtree(staging, ignore_errors=True)
+        try:
+            (staging / "root/usr/bin").mkdir(parents=True)
+            await (_from_debian if PACKAGES[name] else _from_conda)(name, staging)
+            (staging / "root").rename(folder)
+        except OSError as error:
+            raise UnavailableError(f"cannot unpack {name} into {folder}: {error}") from None
+        finally:
+            shutil.rmtree(staging, ignore_errors=True)
+    return True
+
+
+async def _from_conda(name: str, staging: Path) -> None:
+    extras.require("fetch")
+    version = await _download("", staging, name)
+    shutil.copy(staging / version / "bin" / name, staging / "root/usr/bin")
+
+
+async def _from_debian(name: str, staging: Path) -> None:
+    if not shutil.which("apt-get"):
+        raise UnavailableError(
+            f"fetching {name} requires apt-get",
+            hint="install the program with this machine's package manager",
+        )
+    simulate = ["apt-get", "--simulate", "--no-install-recommends", "install", *PACKAGES[name]]
+    unpacked = staging / "unpacked"
+    try:
+        lacking = re.findall(r"(?m)^Inst (\S+)", (await output_of(simulate, FETCH_TIMEOUT_S)).decode())
+        await output_of(["apt-get", "download", *{*PACKAGES[name], *lacking}], FETCH_TIMEOUT_S, cwd=staging)
+        for archive in sorted(staging.glob("*.deb")):
+            await output_of(["dpkg-deb", "-x", str(archive), str(unpacked)], FETCH_TIMEOUT_S)
+    except UnavailableError as error:
+        raise UnavailableError(
+            f"cannot fetch {name}: {error.message}",
+            hint="check the network, and that the package lists are current (apt-get update)",
+        ) from None
+    _merge(unpacked, staging / "root/usr")
+
+
+def _merge(unpacked: Path, usr: Path) -> None:
+    """Move the packages' programs and libraries below usr."""
+    for top in ("usr", "bin", "sbin", "lib", "lib64"):
+        for path in [] if (unpacked / top).is_symlink() else sorted((unpacked / top).rglob("*")):
+            target = usr / str(path.relative_to(unpacked)).removeprefix("usr/")
+            link = str(path.readlink()) if path.is_symlink() else ""
+            if not link and path.is_dir():
+                continue
+            target.parent.mkdir(parents=True, exist_ok=True)
+            if link.startswith("/etc/") and (unpacked / link[1:]).is_file():
+                shutil.copy(unpacked / link[1:], target)  # a host has its own /etc
+            elif not (link and target.exists()):  # /bin/ip and /usr/bin/ip may be a file and a link to it
+                path.replace(target)
+    for java in sorted(usr.glob("lib/jvm/*/bin/java"))[-1:]:  # normally linked by the package's script
+        (usr / "bin/java").symlink_to(".." / java.relative_to(usr))
