@@ -138,7 +138,7 @@ def _dcs(value: object, info: ValidationInfo) -> tuple[object, ...]:
     entries = _members(value, traits_of(store).node_prefix if store else "dcs", DCS_MAX)
     if store and len(entries) % 2 == 0 and not info.data.get("standby_cluster"):
         raise ValueError(f"must have 1, 3, 5 or 7 members, got {len(entries)}")
-    if entries and not store and "system" in info.data:
+    if entries and not store and "system" in info.data and not _traits(info).runs_user_files:
         raise ValueError(f"{info.data['system']} does not use a DCS")
     return entries
 
@@ -319,7 +319,7 @@ class ClusterSpec(Sectioned):
 
     def __post_init__(self) -> None:
         located = self._located()
-        _check_names(located)
+        _check_names([one for one in located if one[0][0] != "dcs" or not self.traits.runs_user_files])
         _check_roles(self.nodes)
         _check_sync(self)
         check_zones(self.zones, self.links, [member.name for member in self.members()])
@@ -354,7 +354,7 @@ class ClusterSpec(Sectioned):
                 raise PluginError(f"the section {key} of {self.system} conflicts with a built-in setting")
             if check := SECTIONS[key].check:
                 check(self)
-        if is_adopted(self.system):
+        if is_adopted(self.system) or self.traits.runs_user_files:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)
         ports = collect_ports(self.ports, located)
@@ -377,7 +377,8 @@ class ClusterSpec(Sectioned):
 
     def members(self) -> tuple[NodeSpec | ServiceSpec, ...]:
         """Return all that has a host of its own: nodes, then DCS, then services."""
-        return (*self.nodes, *self.dcs, *self.services)
+        names = {node.name for node in self.nodes}
+        return (*self.nodes, *(member for member in self.dcs if member.name not in names), *self.services)
 
     def primary(self) -> NodeSpec:
         """Return the node that starts as primary."""

@@ -67,7 +67,7 @@ SYMBOLIC_TARGETS = (
 )
 """Targets that mean a node by what it is when its moment comes. Others name a node, a zone or a link."""
 
-Action = Literal["switchover", "failover", "restart", "backup", "mistake"]
+Action = Literal["switchover", "failover", "restart", "backup", "mistake", "command"]
 Level = Literal["read-committed", "repeatable-read", "serializable"]
 
 CLIENTS_MAX = 1000

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from difflib import get_close_matches
@@ -87,6 +88,7 @@ def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[Clu
     is_drill = str(source) in DRILLS or (
         str(source) not in PRESETS
         and not _is_bare_system(source)
+        and not os.path.isdir(source)  # noqa: PTH112
         and any(scope_of(key) == "drill" for key in read_document(FilePath(source)).data)
     )
     return load_drill(source, split_overrides(overrides)[1]) if is_drill else load_clusters(source, overrides)
@@ -177,6 +179,8 @@ def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) ->
     path = FilePath(source)
     if shipped is PRESETS and _is_bare_system(source):
         return Document({"system": str(source)}, {(): Place(f"{kind} {source}")})
+    if shipped is PRESETS and os.path.isdir(source):  # noqa: PTH112 - pathlib raises for a name that is too long
+        return Document({"files": str(source)}, {(): Place(str(source))})
     if path.name == str(source) and path.suffix not in _SUFFIXES and not _is_file(path):
         names = sorted(shipped)
         close = "".join(f"did you mean {name!r}? " for name in get_close_matches(str(source), names, n=1))

@@ -31,6 +31,8 @@ class SystemTraits:
         adapts_sync: Whether its manager lowers the number of synchronous standbys to those that exist, also in a
             quorum, unless it is strict.
         virtual_address: Takes a ``ClusterSpec`` and returns the address that moves between its members, or None.
+        runs_user_files: Whether its programs read the user's own files. Those decide the settings and the addresses,
+            and a host may be both a node and a member of the DCS.
     """
 
     title: str = ""
@@ -45,6 +47,7 @@ class SystemTraits:
     has_hostnames: bool = False
     adapts_sync: bool = False
     virtual_address: Callable[[Any], str | None] | None = None
+    runs_user_files: bool = False
 
 
 TRAITS: Final[Registry[SystemTraits]] = Registry("traits", SystemTraits)

@@ -205,13 +205,14 @@ def _needs(target: str) -> str:
 
 
 def _kind_of(host: str, spec: ClusterSpec, primary: str | None) -> Scope:
+    dcs = Scope.DCS if any(member.name == host for member in spec.dcs) else Scope(0)
     for node in spec.nodes:
         if node.name == host:
             if host == primary or len(spec.nodes) == 1:
-                return Scope.PRIMARY
-            return Scope.STANDBY if primary or node.role == "read-only" else Scope.NODES
-    if any(member.name == host for member in spec.dcs):
-        return Scope.DCS
+                return Scope.PRIMARY | dcs
+            return (Scope.STANDBY if primary or node.role == "read-only" else Scope.NODES) | dcs
+    if dcs:
+        return dcs
     if any(service.name == host and SERVICES[service.kind].role is Role.MONITOR for service in spec.services):
         return Scope.MONITOR
     return Scope.CLIENT if host.startswith(CLIENT_PREFIX) else Scope.SERVICE

@@ -17,6 +17,7 @@ BUILT_IN: Final = (
     "compose",
     "attached",
     "kubernetes",
+    "_stack",
 )
 """Their names, in the order in which their parts are listed."""
 

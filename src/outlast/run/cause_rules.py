@@ -19,6 +19,7 @@ from outlast.checkers.causes.rules import CauseFile, CauseRule, LinePattern
 from outlast.clock import now_ns
 from outlast.config.document import read_document
 from outlast.config.stored import stored_cluster
+from outlast.config.traits import traits_of
 from outlast.errors import ConfigError
 from outlast.history.cluster_logs import LOG_RULES
 from outlast.history.history import JSON, FaultRecord, History, Said
@@ -78,8 +79,8 @@ def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
         for member in _members(document.cluster, key)
     )
     settings |= _flattened(dict(counts))
-    if document.system not in SYSTEMS:
-        # Of an attached cluster only these were read, and "off" also stands for an unknown synchronous mode.
+    if document.system not in SYSTEMS or traits_of(document.system).runs_user_files:
+        # Of such a cluster only these were read, and "off" also stands for an unknown synchronous mode.
         return {
             name: settings[name] for name in ("sync", "count.nodes") if settings.get(name, "off") != "off"
         }, False

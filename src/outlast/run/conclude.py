@@ -142,6 +142,7 @@ async def conclude(
     require_sound_route(cluster, record.start_ns)
     restored = await read_restored(cluster, drill, record.faults, say)
     logs = await collect_logs(cluster, start.folder, record.start_ns, record.faults)
+    logs = {**logs, **getattr(cluster, "_run_notes", {})}
     await asyncio.to_thread(store_logs, cluster, start.folder)
     said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits, logs)
     say("checking the history")

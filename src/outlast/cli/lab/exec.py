@@ -39,6 +39,8 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
     if as_json:
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
     try:
+        if (enter := machine.folder / "enter").exists():  # the host is sealed
+            command = [str(enter), "--", *command]
         program = Program(command[0], command, "log/exec.log", env=psql_env(machine.folder))
         process = await machine.attach(program, streams)
     except HostError as error:  # no such program, a host that is off

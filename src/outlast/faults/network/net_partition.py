@@ -74,7 +74,7 @@ class Hosts:
     @property
     def members(self) -> tuple[str, ...]:
         """All that are no clients."""
-        return (*self.nodes, *self.dcs, *self.others)
+        return tuple(dict.fromkeys((*self.nodes, *self.dcs, *self.others)))
 
 
 class NetPartition(NetFault):

@@ -48,7 +48,9 @@ _CONFIGS: Final = {
 }
 _ALIASES: Final = {
     **dict.fromkeys(("postgresql", "postmaster", "pg_ctl", "pg_ctlcluster"), "postgres"),
-    **{"pgpool2": "pgpool", "repmgr": "repmgrd", "zkServer.sh": "zookeeper"},
+    "pgpool2": "pgpool",
+    "repmgr": "repmgrd",
+    "zkServer.sh": "zookeeper",
 }
 _HONOURED: Final = re.compile(
     r"Exec(Start(Pre|Post)?|Stop(Post)?|Reload)|Type|User|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit"
@@ -154,7 +156,9 @@ def note_units(stack: Stack) -> None:
     """Record the units that the lab supplies or lacks, and the directives that its service manager ignores."""
     for host in stack.hosts:
         services = services_of(host)
-        for name in sorted(set(enabled_units(host.files, host.text)) - {one.unit.name for one in services}):
+        for name in sorted(
+            set(enabled_units(host.files, host.text)) - {"ssh", "sshd", *(one.unit.name for one in services)}
+        ):
             stack.differ(
                 host.name, f"{name}.service is enabled, but has no unit file", "the lab does not start it"
             )

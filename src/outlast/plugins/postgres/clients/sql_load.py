@@ -21,7 +21,7 @@ from outlast.routes.registry import carries_prepared, check_route, route
 from outlast.systems.base import Cluster, HasServers, Role
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.remote import SESSION_QUERY_TIMEOUT_S, SESSION_RATE_PER_S, PinsSessions
-from outlast.systems.safety import ConfinesLoad
+from outlast.systems.safety import ConfinesLoad, _NamesServers
 from outlast.workloads.base import LoadContext
 from outlast.workloads.config import WorkerConfig
 
@@ -93,7 +93,7 @@ def connected(context: LoadContext, spec: WorkloadSpec, base: WorkerConfig) -> W
         pause_s=base.params.get("pause_ms", 0) / 1000,
         prepared=carries_prepared(context.route),
     )
-    if isinstance(context.cluster, ConfinesLoad):
+    if isinstance(context.cluster, _NamesServers):
         config = context.cluster.confine(config)
     return with_timeouts(config, spec.timeouts)
 
@@ -156,7 +156,7 @@ def _sessions(
 
 
 def _pinned(cluster: Cluster, base: WorkerConfig, node: NodeSpec, word: str) -> WorkerConfig:
-    if isinstance(cluster, ConfinesLoad):
+    if isinstance(cluster, _NamesServers):
         dsn = cluster.pinned_dsn(node.name)
     else:
         dsn = multi_host_dsn([(node.address, POSTGRES_PORT)], cluster.spec.database, cluster.spec.user, "any")

@@ -1,0 +1,282 @@
+"""A running stack. Outlast observes it, and changes it only where a drill asks for that."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Coroutine, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.history._server_names import note_servers
+from outlast.history.cluster_logs import LOG_RULES
+from outlast.plugins._stack import faults, hosts
+from outlast.plugins._stack.facts import MANAGERS
+from outlast.plugins._stack.guest.journal import FAILED
+from outlast.plugins._stack.section import ROUTE, facts_of
+from outlast.plugins.postgres.servers import views
+from outlast.plugins.postgres.servers._any_encoding import open_connection
+from outlast.plugins.postgres.servers.dsn import (
+    _SERVER_START,
+    CONNECT_TIMEOUT_S,
+    TCP_USER_TIMEOUT_MS,
+    multi_host_dsn,
+)
+from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
+from outlast.plugins.postgres.servers.inspection import survey
+from outlast.plugins.postgres.servers.probed import ProbedServers
+from outlast.plugins.postgres.servers.process_watch import waits
+from outlast.plugins.postgres.servers.sighting import ServerSighting, one_line
+from outlast.sdk import (
+    JSON,
+    ClusterError,
+    ClusterSpec,
+    ClusterView,
+    DrillSpec,
+    Fault,
+    HostError,
+    Lab,
+    NodeSpec,
+    NodeView,
+    OutageModel,
+    Role,
+    RouteView,
+    WorkerConfig,
+    scaled,
+    wait_for,
+)
+from outlast.systems import credentials
+from outlast.systems.wait import accepted
+from outlast.workloads.config import CLIENT_HOST
+
+PROBE_S: Final = 2.0
+MOVE_S: Final = 90.0
+_COMMANDS: Final = {"zookeeper": ("java",), "postgres": ("postgres", "postmaster")}
+
+
+class StackCluster(ProbedServers):
+    """The hosts of a stack, under any manager."""
+
+    waits = staticmethod(waits)
+    _config_files = ("files/*",)
+
+    def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
+        self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
+        self.credentials = credentials.load(lab.folder)
+        self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
+        self._run_notes: Mapping[str, JSON] = {LOG_RULES: self.facts["manager"]}
+        self._ways: dict[str, tuple[str, int]] = {}
+        self._recordings: Path | None = None
+
+    async def connect(
+        self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
+    ) -> views.Connection:
+        """Log in as the superuser in whichever way pg_hba admits, and assume the user's role. Raises psycopg.Error."""
+        superuser = self.facts["superuser"]
+        options = f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local"
+        options += f" -c role={user}" * (user != "postgres")
+        errors = []
+        for host, port in [self._ways[node]] if node in self._ways else self._ways_to(node):
+            dsn = make_conninfo(
+                host=host,
+                hostaddr="",
+                port=port,
+                dbname=database,
+                user=superuser,
+                options=options,
+                sslmode="prefer",
+                sslrootcert="/nonexistent",
+                gssencmode="disable",
+            )
+            try:
+                connection = await open_connection(
+                    dsn,
+                    password=self.credentials.passwords.get(superuser),
+                    connect_timeout=max(2, int(timeout_s)),
+                    application_name="outlast",
+                    autocommit=True,
+                    prepare_threshold=None,
+                )
+            except psycopg.OperationalError as error:
+                errors.append(one_line(error).rpartition("failed: ")[2])
+                continue
+            self._ways[node] = host, port
+            if self._recordings is not None:
+                with contextlib.suppress(psycopg.Error, OSError):  # the caller's own query reports it
+                    ((started,),) = await views.fetch_within(connection, f"SELECT {_SERVER_START}", timeout_s)
+                    note_servers(self._recordings, {started: node})
+            return connection
+        raise psycopg.OperationalError("; ".join(dict.fromkeys(errors)))
+
+    def _ways_to(self, node: str) -> list[tuple[str, int]]:
+        root, port = hosts.root_of(self.lab, node), self.facts["hosts"][node]["port"]
+        # A link would be resolved on this machine, where it may lead to the user's own server.
+        sockets = [
+            path
+            for name in ("run/postgresql", "tmp", "run/outlast")
+            if (path := root / name / f".s.PGSQL.{port}").exists()
+            and not any(one.is_symlink() for one in (path, path.parent, root / "run"))
+        ]
+        return [*((str(path.parent), port) for path in sockets), ("127.0.0.1", self.lab.published[node].port)]
+
+    async def sighting(self, node: NodeSpec) -> ServerSighting:
+        """Return what a server shows, or why it does not."""
+        unseen = ServerSighting(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
+        try:
+            connection = await self.connect(node.name)
+            try:
+                return replace(
+                    unseen, survey=await views.within(connection, survey(connection), scaled(PROBE_S))
+                )
+            finally:
+                await connection.close()
+        except (psycopg.Error, OSError) as error:
+            return replace(unseen, error=one_line(error))
+
+    async def view(self) -> ClusterView:
+        """Return the servers' own account, and whether the programs on the other hosts run."""
+        names = [node.name for node in self.spec.nodes]
+        view = as_view(describe((), await asyncio.gather(*map(self.sighting, self.spec.nodes)), None), names)
+        nodes = [replace(node, published_port=self.lab.published[node.name].port) for node in view.nodes]
+        for member in self.spec.members()[len(names) :]:
+            runs = all(
+                [await self.process_ids(member.name, name) for name in self.process_names(member.name)]
+            )
+            role = Role.DCS if member in self.spec.dcs else Role.BALANCER
+            nodes.append(
+                NodeView(member.name, role, member.address, 0, None, "running" if runs else "stopped", runs)
+            )
+        return replace(view, nodes=tuple(nodes))
+
+    async def primary(self) -> str | None:
+        """Return the node that accepts writes; of several, the one on the newest timeline."""
+        return (await self.view()).primary
+
+    async def start_node(self, node: str) -> None:
+        """Boot a host, or start its enabled services. A service may wait for its peers, so this does not."""
+        if not await hosts.boot(self.lab.hosts[node]):
+            await hosts.run_on(self.lab.hosts[node], "timeout", "1", "systemctl", "default")
+
+    def process_names(self, node: str) -> tuple[str, ...]:
+        """Return a host's programs: the manager first, and PostgreSQL last."""
+        if (host := self.facts["hosts"].get(node)) is None:
+            return ()
+        others = sorted(host["units"].keys() - {*MANAGERS, "postgres"})
+        return (
+            *(name for name in MANAGERS if name in host["units"]),
+            *others,
+            *["postgres"] * bool(host["port"]),
+        )
+
+    async def process_ids(self, node: str, process: str) -> list[int]:
+        """Return the pids of a program, as the host's agent sees them."""
+        try:
+            found = await self.lab.hosts[node].processes()
+        except HostError:
+            return []
+        return [
+            one.pid for one in found if one.name in _COMMANDS.get(process, (process,)) and one.state != "Z"
+        ]
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return a log for each program."""
+        return {
+            path.stem: path
+            for path in sorted(self.lab.hosts[node].folder.glob("log/*.log"))
+            if path.stem != FAILED
+        }
+
+    def routes(self) -> tuple[RouteView, ...]:
+        """Return the entry point. Names are resolved here, from the stack's own table."""
+        entry = conninfo_to_dict(self.facts["entry"])
+        usual = {
+            "dbname": self.spec.database,
+            "user": self.spec.user,
+            "connect_timeout": CONNECT_TIMEOUT_S,
+            "tcp_user_timeout": TCP_USER_TIMEOUT_MS,
+        }
+        entry["hostaddr"] = ",".join(
+            self.facts["names"].get(name, name) for name in str(entry["host"]).split(",")
+        )
+        if str(entry.get("sslmode")).startswith("verify"):
+            entry["sslrootcert"] = str(self.lab.hosts[CLIENT_HOST].folder / hosts.AUTHORITY)
+        dsn = make_conninfo("", **{key: str(value) for key, value in (usual | entry).items()})
+        return tuple(RouteView(f"{ROUTE}-{role}", ROUTE, dsn, None) for role in (Role.PRIMARY, Role.STANDBY))
+
+    def confine(self, config: WorkerConfig) -> WorkerConfig:
+        """Return a worker's settings with the nodes' names, which the user's servers do not know."""
+        facts = self.facts["hosts"]
+        names = {f"{node.address}/{facts[node.name]['port']}": node.name for node in self.spec.nodes}
+        is_pooled = any(host["units"].keys() & {"pgbouncer", "pgpool"} for host in facts.values())
+        return replace(config, nodes=names, prepared=config.prepared and not is_pooled)
+
+    def pinned_dsn(self, node: str) -> str:
+        """Return the connection string of a client that stays on one server."""
+        server = self.lab.hosts[node].address, self.facts["hosts"][node]["port"]
+        return multi_host_dsn([server], self.spec.database, self.spec.user, "any")
+
+    def guard(self, kind: Fault) -> Fault:
+        """Return a fault in the form that works on sealed hosts."""
+        return faults.adapted(kind)
+
+    def restrict(self, drill: DrillSpec) -> DrillSpec:
+        """Refuse the targets that Outlast cannot tell on a stack."""
+        faults.check_targets(drill)
+        return drill
+
+    async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
+        """Await a run, and note when each server started: behind a local pooler, only that tells them apart."""
+        self._recordings = recordings
+        try:
+            await self.view()
+            await work
+        finally:
+            self._recordings = None
+
+
+class SwitchableStack(StackCluster):
+    """A stack under Patroni or repmgr, whose own commands move the primary."""
+
+    async def switchover(self, target: str | None) -> str:
+        """Run ``patronictl switchover`` or ``repmgr standby switchover``."""
+        return await self._move("switchover", target)
+
+    async def failover(self, target: str | None) -> str:
+        """Run ``patronictl failover`` or ``repmgr standby promote``."""
+        return await self._move("failover", target)
+
+    async def _move(self, verb: str, target: str | None) -> str:
+        view = await self.view()
+        standbys = [node for node in view.nodes if node.role is Role.STANDBY and node.state != "unreachable"]
+        if not standbys:
+            raise ClusterError(f"cannot {verb}: no standby is reachable")
+        node = target or max(standbys, key=lambda one: (one.sync in ("sync", "quorum"), one.lsn or 0)).name
+        facts = self.facts["hosts"][node]
+        if self.facts["manager"] == "patroni":
+            candidate = ["--candidate", facts["member"]] if target or verb == "failover" else []
+            argv = ["patronictl", "-c", facts["config"], verb, "--force", *candidate]
+        else:
+            argv = [
+                "repmgr",
+                "-f",
+                facts["config"],
+                "standby",
+                verb.replace("failover", "promote"),
+                "--siblings-follow",
+            ]
+        done = await hosts.run_on(self.lab.hosts[node], *argv, user="postgres", timeout_s=MOVE_S)
+        said = " ".join(
+            line for line in (done.stdout + done.stderr).splitlines() if not line.startswith(("|", "+"))
+        )[-400:]
+
+        async def unmoved() -> str:
+            return f"{argv[0]} on {node}: {said}" if await self.primary() in (None, view.primary) else ""
+
+        # Both programs wait for the result. The user's own command failed, so that counts against the cluster.
+        with accepted():
+            await wait_for(unmoved, 0 if done.code else 10, "a new primary")
+        return str(await self.primary())

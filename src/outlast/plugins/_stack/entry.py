@@ -1,0 +1,182 @@
+"""Where production's clients enter a stack, and as which role."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from outlast.plugins._stack.facts import host_facts, logins, number, statements
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import HostService, running
+from outlast.plugins.postgres.importers.conf_file import connection_options
+from outlast.plugins.postgres.importers.haproxy_file import WRITE, read_sections
+
+_ANYWHERE: Final = ("", "*", "0.0.0.0", "::", "[::]")
+_LOCAL: Final = ("", "localhost", "127.0.0.1", "::1")
+_VIRTUAL: Final = re.compile(
+    r"(?im)(?:virtual_ipaddress\s*\{\s*|^\s*delegate_ip\s*=\s*|^ip:\s*|\bVIP\w*=|\bip (?:-4 )?a\w* add )"
+    r"['\"]?(\d+(?:\.\d+){3})"
+)
+_HBA_RULE: Final = re.compile(
+    r"""(?m)^[ \t'"-]*host(?:ssl|nossl)?[ \t]+(\S+)[ \t]+(\S+)[ \t]+"""
+    r"""(?!127\.|::1|localhost)\S.*(?:trust|md5|sha-256|password)"""
+)
+_PLAIN_NAME: Final = re.compile(
+    r"(?!pg_|(postgres|replicator|replication|all|repmgr|pgpool|pgbouncer)$)[a-z][a-z0-9_-]{,62}"
+)
+
+
+class Listener(NamedTuple):
+    """A proxy's port for writes. bound: its address, if it names one. targets: the hosts and ports behind it."""
+
+    service: HostService
+    bound: str
+    port: int
+    targets: list[tuple[str, int]]
+
+
+def virtual_addresses(stack: Stack) -> dict[str, list[str]]:
+    """Return each address that moves, with the hosts that may hold it."""
+    found: dict[str, list[str]] = {}
+    for host in stack.hosts:
+        for address in dict.fromkeys(_VIRTUAL.findall(statements(host))):
+            found.setdefault(address, []).append(host.name)
+    return found
+
+
+def entry_of(stack: Stack) -> str:
+    """Return the connection string of the outermost proxy, or else of the servers; at a virtual address if any."""
+    listeners = list(_listeners(stack))
+    inner = {(one.service.program, port) for one in listeners for _, port in one.targets}
+    outer = [
+        one
+        for one in listeners
+        if not any(port == one.port and program != one.service.program for program, port in inner)
+    ] or listeners
+    places = [
+        (one.service.host, one.bound, one.port)
+        for one in outer
+        if one.service.program == outer[0].service.program
+    ]
+    places = places or [(host, "", port) for host in stack.hosts if (port := host_facts(host)["port"])]
+    virtual = {
+        host: address for address, hosts in reversed(virtual_addresses(stack).items()) for host in hosts
+    }
+    names = {address: name for name, address in reversed(stack.names.items())}
+    chosen = [
+        (virtual.get(host.name, host.address) if bound in _ANYWHERE else bound, port)
+        for host, bound, port in places
+    ]
+    ends = dict.fromkeys([end for end in chosen if end[0] in virtual.values()] or chosen)
+    entry = f"host={','.join(names.get(host, host) for host, _ in ends)} port={','.join(str(port) for _, port in ends)}"
+    has_certificate = not listeners and "ssl_cert_file" in statements(places[0][0]) and uses_tls(stack)
+    return (
+        entry
+        + " target_session_attrs=read-write" * (len(ends) > 1)
+        + " sslmode=verify-full" * has_certificate
+    )
+
+
+def uses_tls(stack: Stack) -> bool:
+    """Return whether PostgreSQL's ``ssl`` is on."""
+    return any(
+        re.search(r"""(?i)\bssl['"]?\s*[:=]\s*['"]?(on|true|yes)""", statements(host)) for host in stack.hosts
+    )
+
+
+def _listeners(stack: Stack) -> Iterator[Listener]:
+    for service in running(stack, "haproxy"):
+        yield from list(_haproxy(service))[:1]
+    for service in running(stack, "pgbouncer", "pgpool"):
+        settings = service.settings()
+        if service.program == "pgpool":
+            bound, port = settings.get("listen_addresses", ""), number(settings.get("port"), 9999)
+            targets = [
+                {"host": settings.get("backend_hostname0", ""), "port": settings.get("backend_port0", "")}
+            ]
+        else:
+            bound, port = (
+                settings.get("pgbouncer.listen_addr", ""),
+                number(settings.get("pgbouncer.listen_port"), 6432),
+            )
+            targets = list(_databases(service).values())
+        remote = [one for one in map(str.strip, bound.split(",")) if one not in _LOCAL]
+        yield Listener(
+            service,
+            "".join(remote[:1]),
+            int(port),
+            [(one.get("host", ""), int(number(one.get("port"), 5432))) for one in targets],
+        )
+
+
+def _haproxy(service: HostService) -> Iterator[Listener]:
+    sections = read_sections(service.host.source(service.config))
+    backends = {one.name: one for one in sections if one.kind in ("backend", "listen")}
+    pairs = []
+    for front in sections:
+        named = front.last("default_backend") or front.last("use_backend")
+        back = backends.get("".join(named.words[1:2]) if named else front.name)
+        if back and back.servers and back.leads_to != "other" and (bind := next(front.all("bind"), None)):
+            pairs.append(("".join(bind.words[1:2]).split(",")[0], back))
+    for address, back in sorted(pairs, key=lambda pair: pair[1].role != WRITE):
+        bound, _, port = address.rpartition(":")
+        if port.isdecimal():
+            yield Listener(
+                service,
+                "" if bound in _LOCAL else bound,
+                int(port),
+                [(one.host, one.port or 0) for one in back.servers],
+            )
+
+
+def _databases(pgbouncer: HostService) -> dict[str, dict[str, str]]:
+    lines = pgbouncer.settings().items()
+    return {
+        key.partition(".")[2]: connection_options(value)
+        for key, value in lines
+        if key.startswith("databases.")
+    }
+
+
+def password_files(stack: Stack) -> Iterator[tuple[HostService, str]]:
+    """Yield each pooler with the file in which it looks up passwords."""
+    for one in running(stack, "pgbouncer", "pgpool"):
+        name = (
+            one.settings().get("pgbouncer.auth_file", "")
+            if one.program == "pgbouncer"
+            else one.settings().get("pool_passwd", "pool_passwd")
+        )
+        if name:
+            yield one, name if name.startswith("/") else f"{one.config.rpartition('/')[0]}/{name}"
+
+
+def pooler_passwords(stack: Stack) -> dict[str, str]:
+    """Return the passwords that the poolers' files state in plain text."""
+    text = "\n".join(one.host.text(path) for one, path in password_files(stack))
+    return dict(
+        re.findall(r'(?m)^"(.+?)"\s+"(?!md5|SCRAM-)(.+?)"', text) + re.findall(r"(?m)^(\S+?):TEXT(\S+)", text)
+    )
+
+
+def application(stack: Stack) -> tuple[str, str, str]:
+    """Return a role and a database that the poolers and pg_hba admit, and the pooler's name for that database."""
+    reserved = {name for name, _ in logins(stack).values()}
+    rules = [
+        rule
+        for host in stack.hosts
+        for rule in _HBA_RULE.findall(statements(host))
+        if rule[0] != "replication"
+    ]
+
+    def admitted(column: int) -> list[str]:
+        return [] if ("all", "all") in rules else [name for rule in rules for name in rule[column].split(",")]
+
+    users = [*admitted(1), *pooler_passwords(stack)]
+    user = next((name for name in users if _PLAIN_NAME.fullmatch(name) and name not in reserved), "appuser")
+    for databases in map(_databases, running(stack, "pgbouncer")[:1]):
+        if databases and "*" not in databases:
+            alias = next(filter(_PLAIN_NAME.fullmatch, databases), next(iter(databases)))
+            return user, databases[alias].get("dbname", alias), alias
+    database = next(filter(_PLAIN_NAME.fullmatch, admitted(0)), "appdb")
+    return user, database, database

@@ -1,0 +1,150 @@
+"""What a stack's files say about its servers, its manager and its timeouts. Nothing here changes what runs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from outlast.plugins._stack.model import Stack, StackHost
+from outlast.plugins._stack.section import HostFacts
+from outlast.plugins._stack.services import STORES, dig, running, services_of
+from outlast.sdk import Source
+
+MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
+"""The system of each program, in the order in which they take charge of a failover."""
+MARGIN_S: Final = 5
+_VERSION: Final = re.compile(r"(?:/postgresql/|/pgsql[-/]|postgresql[@-])(1\d)\b")
+
+
+def is_on(value: object) -> bool:
+    """Return whether a setting is a switch that is on."""
+    return str(value).lower() in ("true", "on", "yes", "1")
+
+
+def number(value: object, default: float) -> float:
+    """Return the number at the start of a setting."""
+    found = re.match(r"\d+(\.\d+)?", str(value))
+    return float(found[0]) if found else default
+
+
+def statements(host: StackHost) -> str:
+    """Return the text of a host's files, without comment lines and binary files."""
+    text = "\n".join(file.text for file in host.files.values() if b"\0" not in file.content[:100])
+    return re.sub(r"(?m)^[ \t]*[#;].*", "", text)
+
+
+def manager_of(stack: Stack) -> str:
+    """Return the system that fails over."""
+    return next((name for program, name in MANAGERS.items() if running(stack, program)), "streaming")
+
+
+def dynamic_settings(stack: Stack) -> Mapping[str, Any]:
+    """Return what Patroni will keep in the DCS."""
+    if live := stack.live_settings:
+        return Source(live.origin, live.text).yaml([]).data
+    stated = [dig(one.yaml(), "bootstrap", "dcs") for one in running(stack, "patroni")[:1]]
+    return stated[0] if stated and isinstance(stated[0], Mapping) else {}
+
+
+def host_facts(host: StackHost) -> HostFacts:
+    """Return a host's programs, and where its PostgreSQL is."""
+    services = {one.program: one for one in services_of(host) if one.program}
+    facts = HostFacts(
+        units={name: one.unit.name for name, one in services.items()},
+        config="",
+        member=host.name,
+        port=0,
+        data="",
+    )
+    if patroni := services.get("patroni"):
+        section = patroni.yaml().get("postgresql")
+        facts["member"] = str(patroni.yaml().get("name") or host.name)
+        port = re.search(r":(\d+)$", str(dig(section, "listen")))
+        facts.update(
+            {
+                "config": patroni.config,
+                "port": int(port[1]) if port else 5432,
+                "data": str(dig(section, "data_dir") or ""),
+            }
+        )
+    elif postgres := services.get("postgres"):
+        settings = postgres.settings()
+        facts["port"] = int(number(settings.get("port"), 5432))
+        facts["data"] = settings.get("data_directory") or postgres.config.rpartition("/")[0]
+        facts["config"] = services["repmgrd"].config if "repmgrd" in services else ""
+    return facts
+
+
+def logins(stack: Stack) -> dict[str, tuple[str, str]]:
+    """Return the name and password of Patroni's ``superuser``, ``replication`` and ``rewind`` roles."""
+    found = {"superuser": ("postgres", "")}
+    for patroni in running(stack, "patroni")[:1]:
+        env, section = (
+            patroni.unit.environment(patroni.host.text),
+            dig(patroni.yaml(), "postgresql", "authentication"),
+        )
+        for role in ("superuser", "replication", "rewind"):
+            name, password = (
+                env.get(f"PATRONI_{role}_{key}".upper()) or dig(section, role, key)
+                for key in ("username", "password")
+            )
+            if name or password:
+                found[role] = (str(name or "postgres"), str(password or ""))
+    return found
+
+
+def version_of(stack: Stack) -> int | None:
+    """Return the major version of PostgreSQL in the paths that the files name."""
+    text = "\n".join(statements(one.host) for one in running(stack, "patroni", "postgres")[:1])
+    found = re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text)
+    return int(found[1]) if found else None
+
+
+def sync_of(stack: Stack) -> str:
+    """Return the synchronous mode, as a cluster file names it."""
+    dynamic = dynamic_settings(stack)
+    if str(dynamic.get("synchronous_mode")).lower() == "quorum":
+        return "quorum"
+    if is_on(dynamic.get("synchronous_mode")):
+        return "strict" if is_on(dynamic.get("synchronous_mode_strict")) else "on"
+    key = "synchronous_standby_names"
+    sections = [*(one.yaml() for one in running(stack, "patroni")), dynamic]
+    stated = [
+        *(one.settings().get(key) for one in running(stack, "postgres")),
+        *(dig(one, "postgresql", "parameters", key) for one in sections),
+    ]
+    names = str(next(filter(None, stated), ""))
+    return "off" if not names else "quorum" if names.upper().startswith("ANY") else "strict"
+
+
+def delays(stack: Stack) -> Iterator[tuple[str, float]]:
+    """Yield the waits that add up to the longest failover that the files allow, each with its seconds."""
+    if nodes := running(stack, "patroni"):
+        dynamic = dynamic_settings(stack)
+        yield from (
+            (key, number(dynamic.get(key), default)) for key, default in (("ttl", 30), ("loop_wait", 10))
+        )
+        if {one.host.name for one in nodes} & {one.host.name for one in running(stack, *STORES)}:
+            yield "retry_timeout for a DCS member on the same host", number(dynamic.get("retry_timeout"), 10)
+    for get in (one.settings().get for one in running(stack, "repmgrd")[:1]):
+        connect_s = number(get("conninfo", "").partition("connect_timeout=")[2], 2)
+        attempt_s = number(get("reconnect_interval"), 10) + connect_s
+        yield "repmgrd's check", number(get("monitor_interval_secs"), 2) + 2 * connect_s
+        yield "its reconnections", number(get("reconnect_attempts"), 6) * attempt_s
+    for get in (one.settings().get for one in running(stack, "pgpool")[:1]):
+        attempt_s = number(get("health_check_timeout"), 20) + number(get("health_check_retry_delay"), 1)
+        yield (
+            "Pgpool-II's health checks",
+            number(get("health_check_period"), 0)
+            + attempt_s * (1 + number(get("health_check_max_retries"), 0)),
+        )
+        if is_on(get("use_watchdog")):
+            yield "its watchdog", number(get("wd_heartbeat_deadtime"), 30) + number(get("wd_interval"), 10)
+    for text in (one.host.text(one.config) for one in running(stack, "haproxy")[:1]):
+        rise, inter = re.search(r"\brise +(\d+)", text), re.search(r"\binter +(\d+)(s?)", text)
+        yield (
+            "HAProxy's rise",
+            (int(rise[1]) if rise else 2) * (int(inter[1]) / (1 if inter[2] else 1000) if inter else 2),
+        )
+    yield "a margin of", MARGIN_S

@@ -1,0 +1,150 @@
+"""The commands that a host's init carries out for ``client.py``. sudo and su allow everything."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import getopt
+import os
+import socket
+from dataclasses import replace
+from typing import Final, NoReturn
+
+from outlast.plugins._stack.guest import processes
+from outlast.plugins._stack.guest.journal import log
+from outlast.plugins._stack.guest.manager import ServiceManager
+from outlast.plugins._stack.guest.processes import Launch
+
+NAMES: Final = (
+    "sudo",
+    "su",
+    "runuser",
+    "systemctl",
+    "service",
+    "reboot",
+    "poweroff",
+    "halt",
+    "shutdown",
+    "modprobe",
+)
+UNSUPPORTED: Final = "unsupported"
+"""The log of commands that work in production and not here."""
+_OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
+
+
+def power_cycle(*, reboots: bool) -> NoReturn:
+    """End the host at once. Its links go down first, so that no peer sees its connections close."""
+    from outlast.net.rtnetlink import RtNetlink  # here, like the next: most boots end otherwise
+    from outlast.plugins._stack.guest.firmware import RESET_STATUS
+
+    with contextlib.suppress(OSError), RtNetlink() as network:
+        for index, _name in socket.if_nameindex()[1:]:
+            network.switch(index, up=False)
+    os._exit(RESET_STATUS if reboots else 0)
+
+
+async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) -> int:
+    """Return a command's exit status."""
+    name, *arguments = argv
+    try:
+        match name:
+            case "sudo" | "enter":
+                return await _sudo(arguments, caller)
+            case "su" | "runuser":
+                return await _su(arguments, caller)
+            case "ssh-session":
+                line = caller.env.get("SSH_ORIGINAL_COMMAND")
+                shell = ["bash", "-c", line] if line else ["bash", "-l"]
+                # Without a terminal, a command goes on when its connection ends.
+                return await processes.exit_of(
+                    processes.spawn(shell, Launch(caller.streams, caller.env["USER"], "~"))
+                )
+            case "systemctl" | "service":  # a job goes on even if it ends its caller
+                words = arguments if name == "systemctl" else arguments[::-1]
+                status, text = await asyncio.shield(_systemctl(manager, words))
+                os.write(caller.streams[1], b"" if {"-q", "--quiet"} & set(words) else text.encode())
+                return status
+            case "modprobe":
+                return 0
+        log("systemd", f"WARNING: {name} was called")
+        power_cycle(reboots=name == "reboot" or "-r" in arguments)
+    except getopt.GetoptError as error:
+        log(UNSUPPORTED, f"{name}: {error}")
+        os.write(caller.streams[2], f"the lab's {name} does not support this: {error}\n".encode())
+        return 1
+
+
+def _as(user: str, caller: Launch, *, keeps_environment: bool, logs_in: bool) -> Launch:
+    env = {key: value for key, value in caller.env.items() if keeps_environment and key not in _OWN_VARIABLES}
+    return replace(caller, user=user, env=env, cwd="~" if logs_in else caller.cwd)
+
+
+async def _sudo(arguments: list[str], caller: Launch) -> int:
+    pairs, argv = getopt.getopt(
+        arguments, "u:g:p:inEHSks", ["user=", "login", "non-interactive", "preserve-env"]
+    )
+    options = dict(pairs)
+    logs_in, user = (
+        bool(options.keys() & {"-i", "--login"}),
+        options.get("-u") or options.get("--user") or "root",
+    )
+    launch = _as(
+        user, caller, keeps_environment=bool(options.keys() & {"-E", "--preserve-env"}), logs_in=logs_in
+    )
+    argv = ["env", *argv] if argv and "=" in argv[0] else argv or ["bash"]
+    return await processes.run(["bash", "-lc", '"$@"', "-", *argv] if logs_in else argv, launch)
+
+
+async def _su(arguments: list[str], caller: Launch) -> int:
+    pairs, rest = getopt.gnu_getopt(
+        ["-l" if one == "-" else one for one in arguments], "c:s:u:lmp", ["command=", "shell=", "login"]
+    )
+    options = dict(pairs)
+    logs_in, line = bool(options.keys() & {"-l", "--login"}), options.get("-c") or options.get("--command")
+    shell = ["bash", *(["-l"] if logs_in else []), *(["-c", line] if line else []), *rest[1:]]
+    user = options.get("-u") or next(iter(rest), "root")
+    return await processes.run(
+        rest if "-u" in options else shell, _as(user, caller, keeps_environment=not logs_in, logs_in=logs_in)
+    )
+
+
+async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int, str]:
+    verb, *names = [one.removesuffix(".service") for one in arguments if not one.startswith("-")] or [""]
+    if verb in ("reboot", "poweroff", "halt"):
+        power_cycle(reboots=verb == "reboot")
+    if verb in ("daemon-reload", "reset-failed"):
+        manager.reread()
+        return 0, ""
+    if verb == "default":  # Outlast names the services that must wait
+        return int(not await manager.start(manager.enabled(), without=names)), ""
+    if not names:
+        raise getopt.GetoptError(f"{verb} without a unit")
+    results = [await _control(manager, verb, name) for name in names]
+    return max(status for status, _ in results), "".join(f"{text}\n" for _, text in results if text)
+
+
+async def _control(manager: ServiceManager, verb: str, name: str) -> tuple[int, str]:
+    if (service := manager.find(name)) is None:
+        return 5, f"Unit {name}.service not found."
+    worked = True
+    match verb:
+        case "is-active" | "status":
+            running = " (running)" if verb == "status" and service.pid else ""
+            return 0 if service.state == "active" else 3, service.state + running
+        case "is-enabled":
+            return (0, "enabled") if name in manager.enabled() else (1, "disabled")
+        case "start":
+            worked = await manager.start([name])
+        case "stop":
+            await manager.stop(name)
+        case "restart":
+            worked = await manager.start(await manager.stop(name))
+        case "reload" | "reload-or-restart":
+            parts = filter(None, map(manager.find, manager.dependents(name, "PartOf")))
+            worked = any([await one.reload() for one in (service, *parts)])
+            worked = worked or (verb != "reload" and await manager.start(await manager.stop(name)))
+        case "outlast-hold":
+            service.is_held = True
+        case _:
+            raise getopt.GetoptError(verb)
+    return (0, "") if worked else (1, f"Job for {name}.service failed.")

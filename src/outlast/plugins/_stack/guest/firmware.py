@@ -1,0 +1,94 @@
+"""Boots a sealed host, keeps its logs out of its reach, and boots it again after a reset. Runs outside the seal."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import time
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final, NoReturn
+
+from outlast.hosts.agent import syscalls
+from outlast.hosts.agent.serve import run_to_exit
+from outlast.plugins._stack.guest.seal import SealPlan, seal
+
+PLAN: Final = "seal.json"
+ROOT: Final = "root"
+RESET_STATUS: Final = 75
+REBOOT_S: Final = 5.0
+LOG_BYTES_MAX: Final = 64 << 20
+"""For all logs of one boot."""
+PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_OWN_TIME: Final = re.compile(r"^\[?\d{4}-\d\d-\d\d[ T][\d:.,]+(?:Z| (?:UTC|GMT))?\]?:? ")
+_OF_POSTGRESQL: Final = re.compile(r"\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|STATEMENT):  ")
+
+
+def main() -> int:
+    """Run the host whose directory is the current one, until it is halted or cannot boot."""
+    plan: SealPlan = json.loads(Path(PLAN).read_text())
+    while True:
+        with Path("boots").open("ab") as boots:
+            boots.write(b".")
+            first_pid = 300 + boots.tell() * 4001 % 30000
+        reader, writer = os.pipe()
+        if (child := os.fork()) == 0:
+            _start(plan, first_pid, writer)
+        os.close(writer)
+        _keep_logs(reader)
+        if (status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])) != RESET_STATUS:
+            return status
+        time.sleep(REBOOT_S)
+
+
+def _start(plan: SealPlan, first_pid: int, log: int) -> NoReturn:
+    def boot() -> NoReturn:
+        syscalls.unshare(syscalls.CLONE_NEWPID | syscalls.CLONE_NEWIPC)
+        if init := os.fork():
+            sys.exit(os.waitstatus_to_exitcode(os.waitpid(init, 0)[1]))
+        syscalls.unshare(syscalls.CLONE_NEWNS)
+        try:
+            seal(Path(ROOT).absolute(), plan, first_pid)
+            _configure_network(plan)
+            os.dup2(log, 1)
+            os.dup2(log, 2)
+            os.execve(
+                sys.executable,
+                [sys.executable, "-IB", "/usr/lib/outlast/init"],
+                {"PATH": PATH, "LANG": "C.UTF-8"},
+            )
+        except OSError as error:
+            print(f"error: cannot boot the sealed host: {error}", file=sys.stderr)
+            sys.exit(1)
+
+    run_to_exit(boot)
+
+
+def _configure_network(plan: SealPlan) -> None:
+    device, steps = plan["device"], plan["network"]
+    if device not in dict(socket.if_nameindex()).values():
+        steps = ["link set eth0 down", f"link set eth0 name {device}", *steps]
+    if subprocess.run(
+        ["ip", "-batch", "-"], input="\n".join(steps).encode(), env={"PATH": PATH}, check=False
+    ).returncode:
+        raise OSError(f"cannot configure {device}")
+
+
+def _keep_logs(reader: int) -> None:
+    """Append each line ``NAME<tab>TEXT`` to that log, with the machine's time."""
+    size = 0
+    with os.fdopen(reader, errors="replace") as lines:
+        while line := lines.readline(8192):
+            named = re.match(r"(\w[\w.@-]{,60})\t(.*)", line)
+            name, text = named.groups() if named else ("systemd", line.rstrip())
+            if name == "patroni" and _OF_POSTGRESQL.search(text):
+                name = "postgresql"
+            if (size := size + len(line) + 24) < LOG_BYTES_MAX:
+                with Path("log", f"{name}.log").open("a") as log:
+                    log.write(
+                        f"{datetime.now(UTC):%Y-%m-%d %H:%M:%S.%f}"[:-3] + f" {_OWN_TIME.sub('', text)}\n"
+                    )

@@ -1,0 +1,129 @@
+"""Process 1 of a sealed host: services, logs, the watchdog, and the commands that need a change of user."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import re
+import signal
+import socket
+import struct
+import time
+from pathlib import Path
+from typing import Final, TypedDict
+
+from outlast.hosts.agent import syscalls
+from outlast.plugins._stack.guest import commands, journal, processes
+from outlast.plugins._stack.guest.client import CONTROL
+from outlast.plugins._stack.guest.manager import ServiceManager
+
+SETTINGS: Final = "/etc/outlast/init.json"
+INSTALLED: Final = "/etc/outlast/installed"
+"""Until this file exists, Outlast starts the services, in the order of a first installation."""
+_WATCHDOG: Final = Path("/dev/watchdog")
+
+
+class InitSettings(TypedDict):
+    """directories: made at each boot. logs: patterns of files to follow. port: PostgreSQL's, or 0."""
+
+    directories: list[str]
+    logs: list[str]
+    port: int
+
+
+def main() -> None:
+    """Run until the host is powered off."""
+    syscalls.set_process_name("systemd")
+    os.umask(0o022)
+    asyncio.run(_serve(json.loads(Path(SETTINGS).read_text())))
+
+
+async def _serve(settings: InitSettings) -> None:
+    loop, manager = asyncio.get_running_loop(), ServiceManager()
+    loop.add_signal_handler(signal.SIGCHLD, processes.reap)
+    for directory in ("/run/outlast", *settings["directories"]):
+        with contextlib.suppress(OSError):  # the program that needs it will complain
+            Path(directory).mkdir(parents=True, exist_ok=True)
+    if _WATCHDOG.exists():
+        _serve_watchdog()
+    if settings["port"]:
+        await _serve_loopback(settings["port"])
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
+    listener.bind(f"/{CONTROL}")
+    listener.listen(64)
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(journal.serve_syslog())
+        tasks.create_task(journal.follow_files(settings["logs"]))
+        tasks.create_task(manager.start(["ssh", *(manager.enabled() if Path(INSTALLED).exists() else ())]))
+        while True:
+            tasks.create_task(_answer(manager, (await loop.sock_accept(listener))[0]))
+
+
+async def _readable(connection: socket.socket) -> None:
+    ready, loop = asyncio.Event(), asyncio.get_running_loop()
+    loop.add_reader(connection, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        loop.remove_reader(connection)
+
+
+async def _answer(manager: ServiceManager, connection: socket.socket) -> None:
+    """Carry out one command, or cancel it when its caller goes away."""
+    with connection, contextlib.suppress(OSError, ValueError, KeyError), contextlib.ExitStack() as opened:
+        await _readable(connection)
+        message, streams, _, _ = socket.recv_fds(connection, 1 << 18, 3)
+        for stream in streams:
+            os.set_inheritable(stream, False)
+            opened.callback(os.close, stream)
+        request = json.loads(message)
+        pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+        caller = processes.Launch(streams, "root", request["cwd"], request["env"], processes.mark_of(pid))
+        job = asyncio.create_task(commands.carry_out(manager, request["argv"], caller))
+        both = (job, asyncio.create_task(_readable(connection)))
+        for unfinished in (await asyncio.wait(both, return_when=asyncio.FIRST_COMPLETED))[1]:
+            unfinished.cancel()
+        await asyncio.wait(both)
+        if not job.cancelled():
+            connection.send(b"%d" % (job.result() if job.result() >= 0 else 128 - job.result()))
+
+
+def _serve_watchdog() -> None:
+    """Serve the pipe that stands for the device: ``Ctimeout=N`` sets it, ``V`` disarms it, and all else feeds it."""
+    loop, pipe = asyncio.get_running_loop(), os.open(_WATCHDOG, os.O_RDWR)
+    timeout_s, timer = 60.0, None
+
+    def expire() -> None:
+        journal.log("watchdog", f"no keepalive for {timeout_s:g} s: resetting the host")
+        commands.power_cycle(reboots=True)
+
+    def fed() -> None:
+        nonlocal timeout_s, timer
+        orders = os.read(pipe, 4096)
+        if timer is not None:
+            if timer.when() < time.monotonic():  # the host was frozen
+                expire()
+            timer.cancel()
+        timeout_s = float([timeout_s, *re.findall(rb"Ctimeout=(\d+)", orders)][-1])
+        timer = None if orders.endswith(b"V") else loop.call_later(timeout_s, expire)
+
+    loop.add_reader(pipe, fed)
+
+
+async def _serve_loopback(port: int) -> None:
+    """Let Outlast reach PostgreSQL as a client on 127.0.0.1, for a pg_hba.conf that admits nothing else."""
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            while data := await reader.read(1 << 16):
+                writer.write(data)
+                await writer.drain()
+
+    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            answers, requests = await asyncio.open_connection("127.0.0.1", port)
+            await asyncio.gather(copy(reader, requests), copy(answers, writer))
+
+    await asyncio.start_unix_server(relay, f"/run/outlast/.s.PGSQL.{port}")

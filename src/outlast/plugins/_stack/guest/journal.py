@@ -1,0 +1,90 @@
+"""Sends what a host's programs print, write to syslog or append to log files to the firmware."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+import socket
+from collections.abc import Sequence
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+FOLLOW_S: Final = 0.25
+FAILED: Final = "failed-units"
+"""The log that gets the name of each unit's log when the unit has failed for good."""
+_NAMES: Final = {
+    **{name: name for name in ("pgbouncer", "pgpool", "haproxy", "keepalived", "etcd", "patroni")},
+    "repmgr": "repmgrd",
+    "postgres": "postgresql",
+}
+
+
+def log_name(*hints: str) -> str:
+    """Return the log for a unit, a syslog tag or the parts of a path, under the name that the log rules use."""
+    known = (name for hint in hints for part, name in _NAMES.items() if part in hint.lower())
+    return next(known, re.sub(r"[^\w-]", "_", hints[0])[:60])
+
+
+def log(name: str, text: str) -> None:
+    """Add lines to a log."""
+    for line in filter(None, text.splitlines()):
+        os.write(1, f"{name}\t{line[:2000]}\n".encode(errors="replace"))
+
+
+@cache
+def output_of(name: str) -> int:
+    """Return a pipe that leads to a log."""
+    reader, writer = os.pipe()
+    rest = b""
+
+    def forward() -> None:
+        nonlocal rest
+        lines, _, rest = (rest[-4096:] + os.read(reader, 1 << 16)).rpartition(b"\n")
+        log(name, lines.decode(errors="replace"))
+
+    asyncio.get_running_loop().add_reader(reader, forward)
+    return writer
+
+
+def datagrams(path: str) -> socket.socket:
+    """Return a non-blocking socket that receives at a path."""
+    receiver = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+    receiver.bind(path)
+    return receiver
+
+
+async def serve_syslog() -> None:
+    """Serve /dev/log."""
+    receiver = datagrams("/dev/log")
+    while True:
+        message = (await asyncio.get_running_loop().sock_recv(receiver, 8192)).decode(errors="replace")
+        tagged = re.match(r"<\d+>\w+ +\d+ [\d:]+ ([\w.-]+)[^:]*: (.*)", message)
+        log(*((log_name(tagged[1]), tagged[2]) if tagged else ("syslog", message)))
+
+
+async def follow_files(patterns: Sequence[str]) -> None:
+    """Forward the lines that are added to the files from now on."""
+
+    def sizes() -> dict[Path, int]:
+        return {
+            path: path.stat().st_size
+            for one in patterns
+            for path in Path("/").glob(one.lstrip("/"))
+            if path.is_file()
+        }
+
+    read = sizes()
+    while True:
+        await asyncio.sleep(FOLLOW_S)
+        with contextlib.suppress(OSError):  # a file was removed meanwhile
+            for path, size in sizes().items():
+                if size != (start := read.get(path, 0)):
+                    with path.open("rb") as file:
+                        file.seek(start if start < size else 0)
+                        log(
+                            log_name(path.stem, path.parent.name), file.read(1 << 20).decode(errors="replace")
+                        )
+                        read[path] = file.tell()

@@ -1,0 +1,290 @@
+"""Starts, stops and restarts services as their units say.
+
+systemd needs a writable cgroup and several user ids, and its stand-ins switch users with setuid. A host that an
+ordinary user makes has neither. ``services.py`` reports the directives that this manager ignores.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import signal
+import socket
+import time
+from collections.abc import Collection, Iterable
+from pathlib import Path
+from typing import Final
+
+from outlast.plugins._stack.guest import processes
+from outlast.plugins._stack.guest.journal import FAILED, datagrams, log, log_name, output_of
+from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES, Unit, command, enabled_units, load_unit
+
+TIMEOUT_S: Final = 90.0
+POLL_S: Final = 0.05
+_CLEAN: Final = (0, -signal.SIGHUP, -signal.SIGINT, -signal.SIGTERM, -signal.SIGPIPE)
+_RESTARTS_AFTER: Final = {
+    "always": ("clean", "status", "signal", "timeout"),
+    "on-success": ("clean",),
+    "on-failure": ("status", "signal", "timeout"),
+    "on-abnormal": ("signal", "timeout"),
+    "on-abort": ("signal",),
+}
+_DIRECTORIES: Final = {"RuntimeDirectory": "/run", "StateDirectory": "/var/lib", "LogsDirectory": "/var/log"}
+
+
+def _read(path: str) -> str:
+    try:
+        return Path(path).read_text(errors="replace")
+    except OSError:
+        return ""
+
+
+def _unit_files() -> list[str]:
+    return [str(path) for one in UNIT_DIRECTORIES for path in Path(one).parent.glob("system*/**/*")]
+
+
+class _ExitedError(Exception):
+    """A command of a unit failed."""
+
+    def __init__(self, status: int) -> None:
+        self.status = status
+
+
+class Supervisor:
+    """One service. state: as ``systemctl is-active`` prints it. is_held: a fault keeps it from restarting."""
+
+    def __init__(self, unit: Unit, mark: int) -> None:
+        self.unit, self.state, self.pid, self.is_held = unit, "inactive", 0, False
+        self._mark, self._log = mark, log_name(unit.name)
+        self._task: asyncio.Task[None] | None = None
+        self._started: asyncio.Future[bool] = asyncio.Future()
+        self._ready = asyncio.Event()
+        self._lock = asyncio.Lock()
+        self._notices = datagrams(f"/run/outlast/notify-{mark}")
+        asyncio.get_running_loop().add_reader(self._notices, self._notified)
+
+    async def start(self) -> bool:
+        """Start it unless it runs, and return whether that worked."""
+        async with self._lock:
+            self.is_held = False
+            if self._task is None or self._task.done():
+                if not self._meets_conditions():
+                    return True
+                self._started = asyncio.Future()
+                self._task = asyncio.create_task(self._supervise())
+        return await asyncio.shield(self._started) or self.state == "active"
+
+    async def stop(self) -> bool:
+        """Stop it, and wait for that."""
+        async with self._lock:
+            if self._task is not None and self._task.cancel():
+                await asyncio.wait({self._task})
+                await self._shut_down()
+                self._enter("inactive")
+        return True
+
+    async def reload(self) -> bool:
+        """Run ``ExecReload``, and return whether that worked."""
+        with contextlib.suppress(_ExitedError):
+            if self.state == "active" and self.unit.all("ExecReload"):
+                await self._run("ExecReload")
+                return True
+        return False
+
+    def _notified(self) -> None:
+        if b"READY=1" in self._notices.recv(4096):
+            self._ready.set()
+
+    def _meets_conditions(self) -> bool:
+        keys = [kind + test for kind in ("Condition", "Assert") for test in ("PathExists", "FileNotEmpty")]
+        unmet = [one for one in self.unit.all(*keys) if Path(one.lstrip("!")).exists() == one.startswith("!")]
+        if unmet:
+            log(
+                self._log,
+                f"ERROR: {self.unit.name}.service is skipped, because its condition {unmet[0]} is not met",
+            )
+        return not unmet
+
+    def _enter(self, state: str, detail: str = "") -> None:
+        self.state = state
+        log("systemd", f"{self.unit.name}.service is {state}{detail}")
+        if not self._started.done():
+            self._started.set_result(state == "active")
+
+    async def _supervise(self) -> None:
+        unit, starts = self.unit, []
+        interval_s = unit.seconds("StartLimitInterval", "StartLimitIntervalSec", default=10)
+        while True:
+            starts.append(time.monotonic())
+            self.state = "activating"
+            try:
+                status = await self._serve()
+            except _ExitedError as error:
+                status = error.status
+            except TimeoutError:
+                status = None
+            is_clean = status in _CLEAN or str(status) in " ".join(unit.all("SuccessExitStatus")).split()
+            ending = (
+                "timeout" if status is None else "clean" if is_clean else "signal" if status < 0 else "status"
+            )
+            await self._shut_down()
+            self._enter("inactive" if is_clean else "failed", f" ({ending} {abs(status or 0)})")
+            delay_s = unit.seconds("RestartSec", default=0.1)
+            recent = sum(time.monotonic() + delay_s - start < interval_s for start in starts)
+            is_final = self.is_held or ending not in _RESTARTS_AFTER.get(unit.get("Restart"), ())
+            is_final |= 0 < unit.seconds("StartLimitBurst", default=5) <= recent
+            if not is_clean and (is_final or len(starts) == 3):
+                log(FAILED, unit.name)
+            if is_final:
+                return
+            await asyncio.sleep(delay_s)
+
+    async def _serve(self) -> int:
+        """Start it once, and return its exit status."""
+        unit, kind = self.unit, self.unit.get("Type", "simple")
+        for key, parent in _DIRECTORIES.items():
+            for name in " ".join(unit.all(key)).split():
+                Path(parent, name).mkdir(parents=True, exist_ok=True)
+        timeout_s = unit.seconds(
+            "TimeoutSec", "TimeoutStartSec", default=0 if kind == "oneshot" else TIMEOUT_S
+        )
+        async with asyncio.timeout(timeout_s or None):
+            await self._run("ExecStartPre")
+            self._ready.clear()
+            if kind in ("oneshot", "forking"):
+                await self._run("ExecStart")
+                self.pid = await self._daemon() if kind == "forking" else 0
+            else:
+                self.pid = processes.spawn(*self._launch("ExecStart", unit.get("ExecStart")))
+            exited = processes.exit_of(self.pid) if self.pid else None
+            while exited and kind.startswith("notify") and not self._ready.is_set():
+                if (await asyncio.wait({exited}, timeout=POLL_S))[0]:
+                    return exited.result() or 1
+            await self._run("ExecStartPost")
+        self._enter("active")
+        status = await exited if exited else 0
+        self.pid = 0
+        if status == 0 and unit.is_on("RemainAfterExit"):
+            await asyncio.Future()
+        return status
+
+    async def _daemon(self) -> int:
+        """Return the main process of a forking service, or 0 if none is left."""
+        while pids := processes.marked(self._mark):
+            if not self.unit.get("PIDFile"):
+                return pids[0]
+            stated = _read(str(Path("/run", self.unit.get("PIDFile")))).split()[:1]
+            if found := [pid for pid in pids if [str(pid)] == stated]:
+                return found[0]
+            await asyncio.sleep(POLL_S)
+        return 0
+
+    def _launch(self, key: str, line: str) -> tuple[list[str], processes.Launch]:
+        unit = self.unit
+        env = unit.environment(_read) | ({"MAINPID": str(self.pid)} if self.pid else {})
+        if unit.get("Type").startswith("notify"):
+            env["NOTIFY_SOCKET"] = self._notices.getsockname()
+        prefix, argv = command(line, env)
+        as_root = (
+            "+" in prefix or "!" in prefix or (key != "ExecStart" and unit.is_on("PermissionsStartOnly"))
+        )
+        output, cwd = output_of(self._log), unit.get("WorkingDirectory", "/").lstrip("-")
+        return argv, processes.Launch(
+            (0, output, output), "root" if as_root else unit.get("User", "root"), cwd, env, self._mark
+        )
+
+    async def _run(self, key: str) -> None:
+        for line in self.unit.all(key):
+            if (status := await processes.run(*self._launch(key, line))) and "-" not in command(line, {})[0]:
+                raise _ExitedError(status)
+
+    async def _shut_down(self) -> None:
+        unit, mode = self.unit, self.unit.get("KillMode", "control-group")
+        timeout_s = unit.seconds("TimeoutSec", "TimeoutStopSec", default=TIMEOUT_S) or None
+
+        def left(*, whole_group: bool) -> list[int]:
+            return [
+                pid
+                for pid in processes.marked(self._mark)
+                if mode != "none" and (whole_group or pid == self.pid)
+            ]
+
+        was_active, self.state = self.state == "active", "deactivating"
+        with contextlib.suppress(_ExitedError, TimeoutError):
+            if was_active:
+                await asyncio.wait_for(self._run("ExecStop"), timeout_s)
+        first = getattr(signal, "SIG" + unit.get("KillSignal").removeprefix("SIG"), signal.SIGTERM)
+        for number, whole_group in ((first, mode == "control-group"), (signal.SIGKILL, mode != "process")):
+            processes.kill(left(whole_group=whole_group), number)
+            processes.kill(left(whole_group=whole_group), signal.SIGCONT)
+            deadline = time.monotonic() + (timeout_s or float("inf"))
+            while left(whole_group=whole_group) and time.monotonic() < deadline:  # noqa: ASYNC110 - not our children
+                await asyncio.sleep(POLL_S)
+        self.pid = 0
+        with contextlib.suppress(_ExitedError, TimeoutError):
+            await asyncio.wait_for(self._run("ExecStopPost"), timeout_s)
+
+
+class ServiceManager:
+    """The services of a host, and the relations between them."""
+
+    def __init__(self) -> None:
+        self._services: dict[str, Supervisor] = {}
+
+    def enabled(self) -> list[str]:
+        """Return the services that start at boot."""
+        return enabled_units(_unit_files(), _read)
+
+    def find(self, name: str) -> Supervisor | None:
+        """Return a service, or None if it has no unit."""
+        if name not in self._services and (
+            unit := load_unit(name, _unit_files(), _read, socket.gethostname())
+        ):
+            self._services[name] = Supervisor(unit, len(self._services) + 1)
+        return self._services.get(name)
+
+    def reread(self) -> None:
+        """Read the units again."""
+        for name, service in self._services.items():
+            service.unit = load_unit(name, _unit_files(), _read, os.uname().nodename) or service.unit
+
+    def dependents(self, name: str, *keys: str) -> list[str]:
+        """Return the running services that name another in one of some directives."""
+        return [
+            key
+            for key, one in self._services.items()
+            if one.state == "active" and name in one.unit.related(*keys)
+        ]
+
+    async def start(self, names: Iterable[str], without: Collection[str] = ()) -> bool:
+        """Start services and those that they want, in their order. Return whether the named ones started."""
+        asked = list(names)
+        wanted, services = list(asked), {}
+        for name in wanted:  # grows while it is walked
+            if name not in without and name not in services and (service := self.find(name)):
+                services[name] = service
+                wanted += service.unit.related("Wants", "Requires")
+
+        async def start(name: str, service: Supervisor) -> bool:
+            for key, other in services.items():
+                if key != name and (
+                    key in service.unit.related("After") or name in other.unit.related("Before")
+                ):
+                    await asyncio.wait({jobs[key]}, timeout=2 * TIMEOUT_S)  # the order may have a cycle
+                    if key in service.unit.related("Requires") and other.state == "failed":
+                        return False
+            return await service.start()
+
+        jobs = {name: asyncio.create_task(start(name, service)) for name, service in services.items()}
+        results = dict(zip(jobs, await asyncio.gather(*jobs.values()), strict=True))
+        return all(results.get(name, True) for name in asked)
+
+    async def stop(self, name: str) -> list[str]:
+        """Stop a service after those that depend on it, and return them all."""
+        names = [name]
+        for one in names:  # grows while it is walked
+            names += [other for other in self.dependents(one, "Requires", "PartOf") if other not in names]
+        for one in reversed(names):
+            await self._services[one].stop()
+        return names

@@ -1,0 +1,110 @@
+"""Starts, finds and reaps the processes of a sealed host."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import pwd
+import resource
+import signal
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from outlast.hosts.agent import syscalls
+
+SSH_USER: Final = "outlast-ssh"
+"""sshd runs as this user, and sees a passwd in which every name has its id: it cannot change users here."""
+_MARK: Final = 10
+"""RLIMIT_LOCKS, which Linux ignores. Children inherit it, so it marks a unit's processes as a cgroup would."""
+_CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
+"""Programs that would drop root by themselves, and notice that this has no effect."""
+_exits: dict[int, asyncio.Future[int]] = {}
+
+
+@dataclass(frozen=True, slots=True)
+class Launch:
+    """How to start a program. streams: stdin, stdout and stderr. mark: the number of its unit, or 0."""
+
+    streams: Sequence[int]
+    user: str = "root"
+    cwd: str = "/"
+    env: Mapping[str, str] = field(default_factory=dict)
+    mark: int = 0
+
+
+def spawn(argv: Sequence[str], launch: Launch) -> int:
+    """Start a program in a session of its own, and return its pid. One that cannot start exits with 127."""
+    if pid := os.fork():
+        _exits[pid] = asyncio.get_running_loop().create_future()
+        return pid
+    try:
+        for place, stream in enumerate(launch.streams):
+            os.dup2(stream, place)
+        _become(argv, launch)
+    except (OSError, LookupError, ValueError) as error:
+        os.write(2, f"error: cannot run {''.join(argv[:1])}: {getattr(error, 'strerror', error)}\n".encode())
+    finally:
+        os._exit(127)
+
+
+def _become(argv: Sequence[str], launch: Launch) -> None:
+    drops_root = launch.user == "root" and Path(argv[0]).name in _CHECK_THEIR_USER
+    user = pwd.getpwnam("postgres" if drops_root else launch.user)
+    os.setsid()
+    for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGINT):
+        signal.signal(number, signal.SIG_DFL)
+    resource.setrlimit(_MARK, (launch.mark, resource.getrlimit(_MARK)[1]))
+    if user.pw_uid:
+        syscalls.become_unprivileged(user.pw_uid)
+    if user.pw_name == SSH_USER:
+        syscalls.unshare(syscalls.CLONE_NEWNS)
+        syscalls.mount("/etc/outlast/ssh-passwd", "/etc/passwd", None, syscalls.MS_BIND)
+    os.chdir(user.pw_dir if launch.cwd == "~" else launch.cwd)
+    login = {"HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "SHELL": user.pw_shell}
+    os.execvpe(argv[0], list(argv), {**os.environ, **login, **launch.env})
+
+
+def exit_of(pid: int) -> asyncio.Future[int]:
+    """Return the exit status of a child or an orphan; -n for signal n. Call it before the next ``await``."""
+    return asyncio.shield(_exits.setdefault(pid, asyncio.get_running_loop().create_future()))
+
+
+async def run(argv: Sequence[str], launch: Launch) -> int:
+    """Run a program to its end. It is terminated if the caller is cancelled."""
+    pid = spawn(argv, launch)
+    try:
+        return await exit_of(pid)
+    except asyncio.CancelledError:
+        kill([-pid], signal.SIGTERM)
+        raise
+
+
+def reap() -> None:
+    """Collect every process that has exited."""
+    with contextlib.suppress(ChildProcessError):
+        while (exited := os.waitpid(-1, os.WNOHANG))[0]:
+            if waiting := _exits.pop(exited[0], None):
+                waiting.set_result(os.waitstatus_to_exitcode(exited[1]))
+
+
+def mark_of(pid: int) -> int:
+    """Return the number of a process's unit, or 0."""
+    try:
+        return max(0, resource.prlimit(pid, _MARK)[0])
+    except OSError:
+        return 0
+
+
+def marked(mark: int) -> list[int]:
+    """Return a unit's processes, the oldest first."""
+    return sorted(pid for path in Path("/proc").glob("[0-9]*") if mark_of(pid := int(path.name)) == mark)
+
+
+def kill(pids: Iterable[int], number: int) -> None:
+    """Signal the processes that still exist. 0 stands for no process."""
+    for pid in filter(None, pids):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)

@@ -1,0 +1,178 @@
+"""Turns the first process of new mount and PID namespaces into a sealed host, and proves the seal.
+
+The seal guards against accidents, such as a script that deletes ``/`` or calls production. It is not meant to contain
+an attacker. Sources: pivot_root(2), capabilities(7), seccomp(2), and the kernel's overlayfs documentation.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import os
+import platform
+import re
+import shutil
+import struct
+from pathlib import Path
+from typing import Final, TypedDict
+
+from outlast.hosts.agent.syscalls import (
+    MS_BIND,
+    MS_NODEV,
+    MS_NOEXEC,
+    MS_NOSUID,
+    MS_RDONLY,
+    MS_REC,
+    mount,
+    set_read_only,
+)
+
+
+class SealPlan(TypedDict):
+    """What a host is made of.
+
+    Attributes:
+        layers: The directories that make up ``/usr`` below the host's own, the first on top.
+        visible: The machine's paths that the host may read: Python, PostgreSQL and a few tables in /etc.
+        own: Directories below /usr that hold only the host's files, and are writable.
+        network: The commands of ``ip -batch`` that configure the interface.
+        outside: The network namespace of the user's machine.
+    """
+
+    layers: list[str]
+    visible: list[str]
+    own: list[str]
+    device: str
+    network: list[str]
+    outside: str
+
+
+SYSTEM_CALLS: Final = {
+    "x86_64": (155, (92, 93, 94, 105, 106, 113, 114, 116, 117, 119, 122, 123, 260)),
+    "aarch64": (41, (54, 55, 143, 144, 145, 146, 147, 149, 151, 152, 159)),
+}
+"""By architecture: pivot_root, and the calls that change a user, a group or an owner."""
+_KEPT_CAPABILITIES: Final = (0, 1, 3, 5, 6, 7, 10, 12, 13, 18, 31)
+"""Files, signals, users, the host's own network and chroot; not mounts, devices, modules or the clock."""
+_CAP_SYS_ADMIN, _PR_SET_SECCOMP, _PR_CAPBSET_READ, _PR_CAPBSET_DROP, _MNT_DETACH = 21, 22, 23, 24, 2
+_SYSCTLS: Final = "net.ipv4.ip_unprivileged_port_start=0\nnet.ipv4.ping_group_range=0 0\n"
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
+    """Make root this process's whole file system. Raises OSError, also if the seal does not hold."""
+    set_read_only(str(root), False, recursive=False)
+    os.chdir(root)
+    for name in ("run", "tmp"):
+        shutil.rmtree(name, ignore_errors=True)
+        Path(name).mkdir(exist_ok=True)
+    _mount_programs(plan)
+    _mount_devices()
+    _mount_kernel(first_pid)
+    pivot_root, identity_calls = SYSTEM_CALLS[platform.machine()]
+    _call(_libc.syscall(pivot_root, b".", b"."), "pivot_root")
+    _call(_libc.umount2(b".", _MNT_DETACH), "umount")
+    os.chdir("/")
+    _succeed_without_effect(identity_calls)
+    for capability in range(int(Path("/proc/sys/kernel/cap_last_cap").read_text()) + 1):
+        if capability not in _KEPT_CAPABILITIES:
+            _call(_libc.prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0), "prctl")
+    if breach := breaches(root, plan["outside"]):
+        raise OSError(f"the seal does not hold: {'; '.join(breach)}")
+
+
+def breaches(canary: Path, outside: str) -> list[str]:
+    """Return each way in which this process can reach the machine. canary: a path that exists there."""
+    routes = [line.split()[1] for line in Path("/proc/net/route").read_text().splitlines()]
+    mounts = [line.split() for line in Path("/proc/self/mounts").read_text().splitlines()]
+    found = {
+        "it sees the machine's files": canary.exists(),
+        "it sees the machine's processes": os.getpid() != 1,
+        "it shares the machine's network": str(Path("/proc/self/ns/net").readlink()) == outside,
+        "it has a default route": "00000000" in routes,
+        "it can write to the machine's files": any(
+            kind not in ("tmpfs", "proc") and options.startswith("rw") for _, _, kind, options, *_ in mounts
+        ),
+        "it can change mounts": _libc.prctl(_PR_CAPBSET_READ, _CAP_SYS_ADMIN, 0, 0, 0) != 0,
+    }
+    return [breach for breach, is_there in found.items() if is_there]
+
+
+def _call(result: int, what: str) -> None:
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), what)
+
+
+def _place(path: str, *, is_directory: bool = True) -> str:
+    """Create a mount point below the current directory. The host may have replaced it with a link."""
+    place = Path(path.lstrip("/"))
+    if not place.resolve().is_relative_to(Path.cwd()):
+        raise OSError(f"{path} leads out of the host")
+    (place if is_directory else place.parent).mkdir(parents=True, exist_ok=True)
+    if not place.exists():
+        place.touch()
+    return str(place)
+
+
+def _show(source: str, path: str) -> None:
+    place = _place(path, is_directory=Path(source).is_dir())
+    mount(source, place, None, MS_BIND | MS_REC)
+    set_read_only(place, True, recursive=True)
+
+
+def _mount_programs(plan: SealPlan) -> None:
+    own = {path: os.open(_place(path), os.O_PATH) for path in plan["own"]}
+    layers = ":".join(re.sub(r"([:,\\])", r"\\\1", layer) for layer in plan["layers"])
+    mount("overlay", _place("/usr"), "overlay", MS_RDONLY | MS_NOSUID, f"lowerdir=usr:{layers}")
+    for path, handle in own.items():
+        mount(f"/proc/self/fd/{handle}", _place(path), None, MS_BIND)
+        os.close(handle)
+    for path in plan["visible"]:
+        _show(path, path)
+
+
+def _mount_devices() -> None:
+    has_watchdog = Path("dev/watchdog").exists()
+    mount("tmpfs", _place("/dev"), "tmpfs", MS_NOSUID, "size=256m,mode=755")
+    Path("dev/shm").mkdir()
+    for name in ("null", "zero", "full", "random", "urandom"):
+        _show(f"/dev/{name}", f"/dev/{name}")
+    for name, target in {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}.items():
+        Path("dev", name).symlink_to(f"/proc/self/fd{target}")
+    if has_watchdog:
+        os.mkfifo("dev/watchdog")
+        Path("dev/watchdog0").symlink_to("watchdog")
+
+
+def _mount_kernel(first_pid: int) -> None:
+    mount("proc", _place("/proc"), "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
+    with contextlib.suppress(PermissionError):  # a container may hide parts of it, and few programs need it
+        mount("sysfs", _place("/sys"), "sysfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
+    # A stale pid file must not name a process of the new boot.
+    Path("proc/sys/kernel/ns_last_pid").write_text(str(first_pid))
+    files = [*sorted(Path("etc").glob("sysctl.d/*.conf")), *Path("etc").glob("sysctl.conf")]
+    text = "\n".join(
+        [_SYSCTLS, *(file.read_text(errors="replace") for file in files if not file.is_symlink())]
+    )
+    for name, value in re.findall(r"^\s*-?(net\.ipv[46]\.[\w.-]+)\s*=(.*)", text, re.MULTILINE):
+        with contextlib.suppress(OSError):  # not a setting of one namespace
+            Path("proc/sys", name.replace(".", "/")).write_text(value.strip())
+    for path in ("proc/sys", "proc/sysrq-trigger", "proc/irq", "proc/bus", "proc/fs"):
+        if Path(path).exists():
+            _show(path, path)
+    for path in ("proc/sys/net/ipv4", "proc/sys/net/ipv6"):
+        if Path(path).exists():
+            mount(path, path, None, MS_BIND)
+            set_read_only(path, False, recursive=False)
+
+
+def _succeed_without_effect(calls: tuple[int, ...]) -> None:
+    """All users of a host share one id. Without this, keepalived cannot run a check script and reports success."""
+    load_number, jump_if_equal, answer, allow, error_zero = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
+    tests = [(jump_if_equal, len(calls) - place, 0, call) for place, call in enumerate(calls)]
+    steps = [(load_number, 0, 0, 0), *tests, (answer, 0, 0, allow), (answer, 0, 0, error_zero)]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    _call(
+        _libc.prctl(_PR_SET_SECCOMP, 2, struct.pack("HP", len(steps), ctypes.addressof(code)), 0, 0),
+        "seccomp",
+    )

@@ -1,0 +1,13 @@
+"""The hosts of a stack that run neither PostgreSQL nor a DCS."""
+
+from outlast.plugins._stack.section import SYSTEM
+from outlast.systems.base import Role
+from outlast.systems.service import SystemService
+
+
+class OtherHost(SystemService):
+    """A host that runs your own proxies or other services."""
+
+    kind = "host"
+    role = Role.BALANCER
+    owner = SYSTEM

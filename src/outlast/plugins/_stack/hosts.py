@@ -1,0 +1,149 @@
+"""Makes the sealed hosts of a stack in a lab, and runs commands on them."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Sequence
+from ipaddress import IPv4Interface, IPv4Network
+from pathlib import Path
+from typing import Final
+
+from outlast.hosts.base import Completed
+from outlast.hosts.certificates import Authority
+from outlast.hosts.netns.lab_files import init_pid
+from outlast.hosts.netns.wires import BRIDGE
+from outlast.plugins._stack import programs, roots
+from outlast.plugins._stack.entry import virtual_addresses
+from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.guest import firmware
+from outlast.plugins._stack.guest.seal import SealPlan
+from outlast.plugins._stack.model import Stack, StackHost
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.sdk import ConfigError, Host, HostError, Lab, Program, wait_for
+from outlast.workloads.config import CLIENT_HOST
+
+DISK_MB: Final = 1024
+"""A host's files are in memory, because nothing else gives an ordinary user a disk that can fill up by itself."""
+AUTHORITY: Final = "ca.crt"
+FIRMWARE: Final = "firmware"
+TIMEOUT_S: Final = 20.0
+
+
+def root_of(lab: Lab, host: str) -> Path:
+    """Return a host's root as this process sees it. The path is short enough for a socket."""
+    return Path(f"/proc/{init_pid(lab.folder)}/root/run/{lab.hosts[host].address}")
+
+
+async def run_on(
+    host: Host, *argv: str, user: str = "root", timeout_s: float = TIMEOUT_S, stdin: bytes = b""
+) -> Completed:
+    """Run a command inside a host's seal. Raises TimeoutError or HostError."""
+    program = Program(argv[0], [str(host.folder / "enter"), "-u", user, "--", *argv], "log/commands.log")
+    return await host.run(program, timeout_s=timeout_s, stdin=stdin)
+
+
+async def boot(host: Host) -> bool:
+    """Boot a host that is powered on, unless it runs. Return whether it was booted."""
+    if any(one.name == FIRMWARE for one in await host.processes()):
+        return False
+    await host.spawn(Program(FIRMWARE, [f"{firmware.__name__}:main"], "log/firmware.log", module=True))
+    return True
+
+
+async def wait_for_init(lab: Lab, name: str) -> None:
+    """Wait until a new host takes commands, which it does only once its seal is proved."""
+
+    async def unready() -> str:
+        return "" if (root_of(lab, name) / "run/outlast/control").exists() else "its init has not started"
+
+    await wait_for(unready, TIMEOUT_S, f"{name} to boot")
+
+
+async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
+    """Create a stack's hosts, powered off, and the clients' host. It adds the lab's files to the stack."""
+    virtual = list(virtual_addresses(stack))
+    taken = {
+        *stack.names.values(),
+        *virtual,
+        *(str(one.ip) for host in stack.hosts for one in host.addresses),
+    }
+    text = "\n".join(map(statements, stack.hosts))
+
+    def free(network: IPv4Network) -> IPv4Interface:
+        for place in range(2, network.num_addresses):
+            if (address := str(network[-place])) not in taken and address not in text:
+                taken.add(address)
+                return IPv4Interface((address, network.prefixlen))
+        raise ConfigError(
+            f"{network} has no free address for the lab", file=stack.origin, hint="use a shorter prefix"
+        )
+
+    client = stack.client or free(stack.hosts[0].addresses[0].network)
+    taken.add(str(client.ip))
+    networks = list(
+        dict.fromkeys(
+            one.network for one in (*(one for host in stack.hosts for one in host.addresses), client)
+        )
+    )
+    routes = [*map(str, networks), *virtual]
+    await _ip(lab, [f"address add {free(network)} dev {BRIDGE}" for network in networks])
+    authority = Authority(virtual) if any(map(roots.tls_paths, stack.hosts)) else None
+    for host in stack.hosts:
+        if authority:
+            roots.supply_certificates(host, stack, authority)
+        await _make_host(lab, host, stack, postgres, routes)
+    clients = await lab.add_host(CLIENT_HOST, str(client.ip))
+    await _ip(clients, _network("eth0", [client], routes))
+    if authority:
+        await clients.put(AUTHORITY, authority.certificate)
+    await lab.preload([firmware.__name__])
+
+
+async def _make_host(
+    lab: Lab, host: StackHost, stack: Stack, postgres: PostgresInstall, routes: list[str]
+) -> None:
+    made = await lab.add_host(host.name, host.address, power=False)
+    root, data = made.folder / firmware.ROOT, host_facts(host)["data"]
+    root.mkdir()
+    await _run(
+        lab, ["mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m,mode=755,nosuid,nodev", "tmpfs", str(root)]
+    )
+    root_of(lab, host.name).symlink_to(os.path.relpath(root.resolve(), "/run"))
+    own = StackHost(host.name, host.addresses, host.device, dict(host.files))
+    roots.supply_system(own, stack)
+    roots.write_root(root_of(lab, host.name), own, programs.supply_programs(own, postgres))
+    plan = SealPlan(
+        layers=list(map(str, programs.layers())),
+        visible=programs.visible_paths(postgres),
+        own=["/usr/lib/systemd/system", *([data] if data.startswith("/usr/") else [])],
+        device=host.device,
+        network=_network(host.device, host.addresses, routes),
+        outside=str(Path("/proc/self/ns/net").readlink()),
+    )
+    await made.put(firmware.PLAN, json.dumps(plan).encode())
+    await made.put("enter", programs.client_script().encode(), 0o700)
+
+
+def _network(device: str, addresses: Sequence[IPv4Interface], routes: Sequence[str]) -> list[str]:
+    """All subnets are on one link, so that network faults can tell hosts by their hardware addresses."""
+    return [
+        f"address flush dev {device}",
+        f"link set {device} up",
+        *(f"address add {address} brd + dev {device}" for address in addresses),
+        *(f"route replace {route} dev {device} metric 100" for route in routes),
+    ]
+
+
+async def _ip(where: Lab | Host, commands: Sequence[str]) -> None:
+    await _run(where, [str(programs.locate("ip")), "-batch", "-"], "\n".join(commands))
+
+
+async def _run(where: Lab | Host, argv: Sequence[str], stdin: str = "") -> None:
+    libraries = ":".join(
+        str(path) for layer in programs.layers()[:-1] for path in layer.glob("lib/*-linux-*")
+    )
+    program = Program(Path(argv[0]).name, argv, "setup.log", {"LD_LIBRARY_PATH": libraries})
+    done = await where.run(program, timeout_s=TIMEOUT_S, stdin=stdin.encode())
+    if done.code:
+        raise HostError(f"{program.name} failed on {where.name}: {done.stderr.strip()}")

@@ -1,0 +1,258 @@
+"""Brings a stack up for the first time, in the order in which an administrator would."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Awaitable, Iterable
+from typing import Final
+
+import psycopg
+from psycopg import sql
+
+from outlast._secrets import redacted_log
+from outlast.clusters.early_exit import excerpt
+from outlast.plugins._stack import hosts
+from outlast.plugins._stack.cluster import StackCluster
+from outlast.plugins._stack.facts import dynamic_settings, number
+from outlast.plugins._stack.guest.init import INSTALLED
+from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, log_name
+from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
+from outlast.plugins._stack.services import services_of
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.run.node_logs import end_of
+from outlast.sdk import ClusterError, Program, Progress, StalledError, wait_for
+from outlast.systems.credentials import PASSFILE
+from outlast.systems.wait import Unmet, stop_polling
+from outlast.workloads.config import CLIENT_HOST
+
+STEP_S: Final = 60.0
+POLL_S: Final = 0.25
+_SERVERS: Final = ("patroni", "postgres", "repmgrd")
+_PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
+"""They start last, so that their first health check finds the servers."""
+_REFUSED: Final = re.compile(
+    r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
+)
+
+
+class Installation:
+    """One bring-up. Every step raises ClusterError with the program's own words if the user's cluster fails."""
+
+    def __init__(
+        self, cluster: StackCluster, stack: Stack, postgres: PostgresInstall, progress: Progress
+    ) -> None:
+        self._cluster, self._stack, self._postgres, self._progress = cluster, stack, postgres, progress
+        self._lab = cluster.lab
+        self._nodes = [host for host in stack.hosts if cluster.facts["hosts"][host.name]["port"]]
+        self._services = {host.name: services_of(host) for host in stack.hosts}
+
+    async def run(self) -> None:
+        """Return once the cluster is healthy and takes writes at its entry point."""
+        steps, failure = asyncio.create_task(self._steps()), asyncio.create_task(self._first_failure())
+        try:
+            done, _ = await asyncio.wait((steps, failure), return_when=asyncio.FIRST_COMPLETED)
+            (failure if failure in done else steps).result()
+        except (TimeoutError, psycopg.Error) as error:
+            raise ClusterError(f"{error}{self._errors(self._stack.hosts)}") from error
+        finally:
+            await stop_polling(steps, failure)
+
+    async def _steps(self) -> None:
+        cluster, everyone, first = self._cluster, self._stack.hosts, self._nodes[0]
+        await _together(map(self._boot, everyone))
+        self._progress("the hosts are sealed; starting their services")
+        await _together(self._start(host, *_SERVERS, *_PROXIES) for host in everyone)
+        for host in everyone:
+            if FIRST_BOOT in host.files:
+                await self._command(host, host.source(FIRST_BOOT).file, "bash", FIRST_BOOT)
+        await self._start(first, *_PROXIES)
+        await self._wait(self._no_primary, f"{first.name} to become the primary", [first])
+        await self._add_application(first)
+        if live := self._stack.live_settings:
+            await self._apply(first, live.origin, live.content)
+        self._progress("waiting for the standbys to join")
+        await _together(self._start(host, "pgpool") for host in everyone)
+        await self._wait(self._unhealthy, "the cluster to become healthy", self._nodes)
+        await _together(map(self._start, everyone))
+        self._progress(
+            f"clients connect to {cluster.facts['entry']} as {cluster.spec.user} (see the setting stack.entry)"
+        )
+        await self._wait(self._no_entry, f"a write through {cluster.facts['entry']}", everyone)
+
+    async def _boot(self, host: StackHost) -> None:
+        await self._lab.hosts[host.name].power_on()
+        await hosts.boot(self._lab.hosts[host.name])
+        await hosts.wait_for_init(self._lab, host.name)
+        await hosts.run_on(self._lab.hosts[host.name], "touch", INSTALLED)
+
+    async def _start(self, host: StackHost, *later: str) -> None:
+        services = self._services[host.name]
+        waiting = {one.unit.name for one in services if one.program in later}
+        for _ in services:
+            waiting |= {
+                one.unit.name
+                for one in services
+                if one.program not in _SERVERS and waiting & set(one.unit.related("After", "Requires"))
+            }
+        await hosts.run_on(self._lab.hosts[host.name], "systemctl", "default", *waiting, timeout_s=STEP_S)
+
+    async def _command(self, host: StackHost, file: str, *argv: str, stdin: bytes = b"") -> None:
+        try:
+            done = await hosts.run_on(
+                self._lab.hosts[host.name], *argv, user="postgres", timeout_s=STEP_S, stdin=stdin
+            )
+        except TimeoutError as error:
+            raise ClusterError(f"{file}: {error}") from error
+        if done.code:
+            await asyncio.sleep(2 * FOLLOW_S)
+            raise ClusterError(
+                f"{file} failed on {host.name}:{self._quoted(done.stdout + done.stderr)}{self._errors([host])}"
+            )
+
+    async def _apply(self, host: StackHost, file: str, settings: bytes) -> None:
+        """Give Patroni production's dynamic settings. Some need a restart, which it notices within a cycle."""
+        patroni = next(one for one in self._services[host.name] if one.program == "patroni")
+        await self._command(
+            host,
+            file,
+            "patronictl",
+            "-c",
+            patroni.config,
+            "edit-config",
+            "--force",
+            "--replace",
+            "-",
+            stdin=settings,
+        )
+        await self._command(host, file, "systemctl", "restart", patroni.unit.name)
+        await self._wait(self._no_primary, f"{host.name} to restart with {file}", [host])
+
+    async def _add_application(self, host: StackHost) -> None:
+        spec = self._cluster.spec
+        role, database = sql.Identifier(spec.user), sql.Identifier(spec.database)
+        password = sql.Literal(self._cluster.credentials.password(spec.user))
+        async with await self._cluster.connect(host.name, timeout_s=STEP_S) as connection:
+            await connection.execute("SET log_statement = none; SET log_min_duration_statement = -1")
+            if not (
+                await connection.execute("SELECT FROM pg_roles WHERE rolname = %s", [spec.user])
+            ).rowcount:
+                await connection.execute(sql.SQL("CREATE ROLE {}").format(role))
+            await connection.execute(sql.SQL("ALTER ROLE {} LOGIN PASSWORD {}").format(role, password))
+            if not (
+                await connection.execute("SELECT FROM pg_database WHERE datname = %s", [spec.database])
+            ).rowcount:
+                await connection.execute(sql.SQL("CREATE DATABASE {}").format(database))
+            await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
+
+    async def _no_primary(self) -> str:
+        cluster, first = self._cluster, self._nodes[0]
+        if not await cluster.process_ids(first.name, "postgres"):
+            return "PostgreSQL is not running"
+        seen = await cluster.sighting(cluster.spec.nodes[0])
+        if seen.survey is None or seen.survey.view.in_recovery:
+            return seen.error or "it is a standby"
+        return await self._unmanaged([first])
+
+    async def _unmanaged(self, nodes: Iterable[StackHost]) -> str:
+        """Patroni saves the dynamic settings beside the data once it has seen the cluster in the DCS."""
+        for host in nodes:
+            facts = self._cluster.facts["hosts"][host.name]
+            saved = hosts.root_of(self._lab, host.name) / facts["data"].lstrip("/") / "patroni.dynamic.json"
+            if "patroni" in facts["units"] and not saved.exists():
+                return f"Patroni on {host.name} has not initialised the cluster"
+        return ""
+
+    async def _unhealthy(self) -> str:
+        for host in self._nodes[1:]:
+            if sum(
+                len(_REFUSED.findall(self._log(host, name))) for name in ("patroni", "postgresql")
+            ) > 3 and not await self._cluster.process_ids(host.name, "postgres"):
+                raise ClusterError(f"{host.name} cannot log in to the primary:{self._errors([host])}")
+            if not await self._cluster.process_ids(host.name, "postgres"):
+                return f"PostgreSQL is not running on {host.name}"
+        view = await self._cluster.view()
+        awaits_sync = (
+            self._cluster.spec.sync != "off"
+            and len(self._nodes) > 1
+            and not any(node.sync in ("sync", "quorum") for node in view.nodes)
+        )
+        return view.missing or "no standby is synchronous" * awaits_sync
+
+    async def _no_entry(self) -> str:
+        """A proxy that has just started takes every server for healthy, so several connections in a row must work."""
+        client, dsn = self._lab.hosts[CLIENT_HOST], self._cluster.routes()[0].dsn
+        probes = ["-c", r"\connect", "-c", "CREATE TEMP TABLE outlast_probe () ON COMMIT DROP"] * (
+            len(self._nodes) + 1
+        )
+        argv = [self._postgres.program("psql"), "-Xqw", "-v", "ON_ERROR_STOP=1", *probes[2:], dsn]
+        done = await client.run(
+            Program("psql", argv, "log/entry.log", {"PGPASSFILE": str(client.folder / PASSFILE)}),
+            timeout_s=STEP_S,
+        )
+        return " ".join(done.stderr.split()) or "psql failed" if done.code else ""
+
+    async def _wait(self, unmet: Unmet, what: str, suspects: Iterable[StackHost]) -> None:
+        async def slowly() -> str:
+            if missing := await unmet():
+                await asyncio.sleep(POLL_S)
+            return missing
+
+        try:
+            await wait_for(
+                slowly, STEP_S / 2 + 3 * number(dynamic_settings(self._stack).get("loop_wait"), 10), what
+            )
+        except StalledError as error:
+            raise ClusterError(error.message + self._errors(suspects)) from error
+
+    async def _first_failure(self) -> None:
+        while True:
+            await asyncio.sleep(POLL_S)
+            for host in self._stack.hosts:
+                failed = self._log(host, FAILED).split()
+                for service in (one for one in self._services[host.name] if one.unit.name in failed):
+                    await asyncio.sleep(2 * FOLLOW_S)  # its log file is read with a delay
+                    file = f" with {host.source(service.config).file}" if service.config else ""
+                    names = dict.fromkeys(
+                        [log_name(service.unit.name), *["postgresql"] * (service.program == "patroni")]
+                    )
+                    raise ClusterError(
+                        f"{service.unit.name} failed on {host.name}{file}:"
+                        + "".join(self._quoted(self._log(host, name)) for name in names)
+                    )
+
+    def _log(self, host: StackHost, name: str) -> str:
+        path = self._lab.hosts[host.name].folder / f"log/{name}.log"
+        return end_of(path).decode(errors="replace") if path.exists() else ""
+
+    def _quoted(self, text: str) -> str:
+        lines = dict.fromkeys(re.sub(r"(?m)^\d{4}-\S+ \S+ (\[\d+\] )?", "", text).splitlines()[-400:])
+        return "".join(
+            f"\n    {line}"
+            for line in excerpt(
+                redacted_log("\n".join(lines), self._cluster.credentials.passwords.values()), ()
+            )
+        )
+
+    def _errors(self, suspects: Iterable[StackHost]) -> str:
+        """Return the last error lines of each program on some hosts."""
+        parts = []
+        for host in suspects:
+            files = {
+                log_name(one.unit.name): f" ({host.source(one.config).file})"
+                for one in self._services[host.name]
+                if one.config
+            }
+            for name in self._cluster.log_files(host.name):
+                if lines := re.findall(
+                    r"(?m)^.*(?:ERROR|FATAL|ALERT|PANIC|[Ee]rror:).*", self._log(host, name)
+                ):
+                    parts.append(
+                        f"\n--- {name} on {host.name}{files.get(name, '')}"
+                        + self._quoted("\n".join(lines[-4:]))
+                    )
+        return "".join(parts)
+
+
+async def _together(steps: Iterable[Awaitable[None]]) -> None:
+    await asyncio.gather(*steps)

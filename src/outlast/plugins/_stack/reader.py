@@ -1,0 +1,139 @@
+"""Reads the user's files as a stack, and describes that as a cluster."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.config.document import Document
+from outlast.config.validate import validate
+from outlast.plugins._stack import facts
+from outlast.plugins._stack.directory import has_hosts, read_directory
+from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts
+from outlast.plugins._stack.services import STORES, dig, note_units, running, supply_units
+from outlast.sdk import ClusterSpec, ConfigError
+
+_OWN_SUBNET: Final = "169.254.77.0/24"
+"""For the lab's bridge, so that it takes no address of the user's."""
+_NOT_SHOWN: Final = (
+    "the lab cannot show mistakes in file ownership, sudo rules, SSH keys, certificates or firewalls"
+)
+
+
+def read_stack(paths: Sequence[str]) -> Stack:
+    """Return the hosts that files or a directory describe. Raises ConfigError."""
+    if len(paths) != 1 or not has_hosts(paths[0]):
+        raise ConfigError("expected a hosts file and one directory for each host", file=paths[0])
+    stack = read_directory(paths[0])
+    for host in stack.hosts:
+        supply_units(host)
+    if not running(stack, "patroni", "postgres"):
+        raise ConfigError(
+            "no host starts Patroni or PostgreSQL",
+            file=stack.origin,
+            hint="add a line such as 'enable patroni.service' to HOST/etc/systemd/system-preset/50-stack.preset",
+        )
+    note_units(stack)
+    _supply_watchdogs(stack)
+    _note_routed_addresses(stack)
+    stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
+    return stack
+
+
+def _supply_watchdogs(stack: Stack) -> None:
+    """A cluster that requires the device must have it. Any other is tested without, unless the user says so."""
+    for patroni in running(stack, "patroni"):
+        mode, file = dig(patroni.yaml(), "watchdog", "mode"), patroni.host.source(patroni.config).file
+        if "/dev/watchdog" in patroni.host.files:
+            continue
+        if mode in ("require", "required"):
+            patroni.host.supply("/dev/watchdog", "")
+            stack.differ(file, "a watchdog is required", "the lab supplies the device", decisive=False)
+        elif mode in ("auto", "automatic"):
+            stack.differ(
+                file,
+                "a watchdog is optional",
+                "the host has none, unless you add the file HOST/dev/watchdog",
+                decisive=False,
+            )
+
+
+def _note_routed_addresses(stack: Stack) -> None:
+    barred = {one.host.name for one in running(stack, "patroni") if dig(one.yaml(), "tags", "nofailover")}
+    for address, holders in virtual_addresses(stack).items():
+        for host in stack.hosts:
+            if host.name in set(holders) - barred and not any(
+                IPv4Address(address) in own.network for own in host.addresses
+            ):
+                stack.differ(
+                    stack.origin,
+                    f"{host.name} may take {address}, which is outside its subnet",
+                    "the lab's subnets share one link, so that works here",
+                )
+
+
+def clusters_in(document: Document) -> tuple[ClusterSpec]:
+    """Return the cluster of a file with the key ``files``. Its paths start at that file's directory."""
+    listed = document.data["files"]
+    paths = listed if isinstance(listed, list) else [listed]
+    if not paths or not all(isinstance(path, str) and path for path in paths):
+        raise document.error("must be a directory or a list of files", ("files",))
+    file = Path(document.place(()).file)
+    base = file.parent if file.is_file() else Path()
+    described = describe([str(base / str(path)) for path in paths])
+    stated = {key: value for key, value in document.data.items() if key != "files"}
+    if isinstance(own := stated.get("stack"), dict):
+        stated["stack"] = described["stack"] | own
+    return (validate(ClusterSpec, Document(described | stated, document.places)),)
+
+
+def describe(paths: Sequence[str]) -> dict[str, Any]:
+    """Return the keys of the cluster file that stands for some files."""
+    stack = read_stack(paths)
+    hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
+    members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
+    nodes = [name for name, host in hosts.items() if host["port"]]
+    stores = [name for name, host in hosts.items() if host["units"].keys() & set(STORES)]
+    delays, (user, database, alias) = list(facts.delays(stack)), application(stack)
+    stack.differ(
+        stack.origin,
+        "the application",
+        f"the lab adds the role {user} and the database {database}",
+        decisive=False,
+    )
+    section = StackFacts(
+        files=[str(Path(path).absolute()) for path in paths],
+        digest=stack.digest(),
+        manager=facts.manager_of(stack),
+        entry=entry_of(stack) + f" dbname={alias}" * (alias != database),
+        superuser=facts.logins(stack)["superuser"][0],
+        hosts=hosts,
+        names={host.name: host.address for host in stack.hosts} | stack.names,
+        outage_s=sum(seconds for _, seconds in delays),
+        outage=" + ".join(f"{name} {seconds:g} s" for name, seconds in delays),
+    )
+    return {
+        "name": re.sub(r"[^A-Za-z0-9]+", "-", Path(paths[0]).resolve().stem)[:50].strip("-") or "lab",
+        "system": SYSTEM,
+        "nodes": [members[name] for name in nodes],
+        "dcs": [members[name] for name in stores],
+        "services": [
+            member | {"kind": "host"} for name, member in members.items() if name not in nodes + stores
+        ],
+        "sync": facts.sync_of(stack),
+        "watchdog": any("/dev/watchdog" in host.files for host in stack.hosts),
+        "version": facts.version_of(stack),
+        "subnet": _OWN_SUBNET,
+        "user": user,
+        "database": database,
+        "client_route": ROUTE,
+        "stack": section,
+        "differences": [
+            one.to_document() for one in sorted(stack.differences, key=lambda one: not one.decisive)
+        ],
+    }

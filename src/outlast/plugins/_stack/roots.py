@@ -1,0 +1,153 @@
+"""Writes a host's root: the user's files, and what an installed Linux would have around them."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from outlast.hosts.certificates import Authority
+from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.guest.init import SETTINGS, InitSettings
+from outlast.plugins._stack.guest.processes import SSH_USER
+from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.programs import locate
+from outlast.sdk import ConfigError
+
+_LINKS: Final = {**{name: f"usr/{name}" for name in ("bin", "sbin", "lib", "lib64")}, "var/run": "../run"}
+_DIRECTORIES: Final = (
+    "/root",
+    "/var/tmp",
+    "/run/lock",
+    "/run/postgresql",
+    "/var/log/postgresql",
+    "/var/lib/haproxy",
+)
+_USERS: Final = re.compile(
+    r"(?m)(?:^\s*(?:User=|Group=)|\b(?:script_user|user|group|sudo -u|su -) +|^user\s*=\s*)([a-z_][\w-]*)"
+    r"|\b([a-z_][\w-]*)@"
+)
+_STATED_PATH: Final = re.compile(
+    r"""(?m)(?:([\w-]+)['"]?[ \t]*[:= ][ \t]*['"]?|(?<=[\s'">]))(/[\w@%.-][\w@%./-]*)"""
+)
+_TLS_KEY: Final = re.compile(r"(?i)(cert|crt|key|(?<![a-z])ca)[_-]?(file)?$")
+_AUTHORITY_KEY: Final = re.compile(r"(?i)(?<![a-z])ca|rootcert")
+_SSHD: Final = """\
+HostKey /etc/outlast/ssh-host-key
+PidFile none
+UsePAM no
+PermitEmptyPasswords yes
+KexAlgorithms curve25519-sha256
+Subsystem sftp /usr/lib/openssh/sftp-server
+ForceCommand /usr/lib/outlast/ssh-session
+"""
+_SSH_UNIT: Final = f"""\
+[Service]
+User={SSH_USER}
+KillMode=process
+ExecStartPre=/bin/sh -c 'cd /etc/outlast; test -e ssh-host-key || ssh-keygen -q -t ed25519 -N "" -f ssh-host-key'
+ExecStart=/usr/sbin/sshd -D -e -f /etc/outlast/sshd_config
+"""
+
+
+def tls_paths(host: StackHost) -> dict[str, bool]:
+    """Return the paths of certificates and keys that a host's files name, and whether each is an authority's."""
+    return {
+        path: bool(_AUTHORITY_KEY.search(key))
+        for key, path in _STATED_PATH.findall(statements(host))
+        if _TLS_KEY.search(key) and "ssh" not in (key + path).lower()
+    }
+
+
+def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> None:
+    """Put the lab's certificates at the stated paths. Each is valid for its host and for the virtual addresses."""
+    others = {str(one.ip) for other in stack.hosts if other is not host for one in other.addresses}
+    names = [
+        one
+        for name, address in stack.names.items()
+        if address not in others
+        for one in (name, address)
+        if "_" not in one
+    ]
+    pem = authority.issue(host.address, "localhost", "127.0.0.1", *names, *authority.aliases)
+    for path, is_authority in tls_paths(host).items():
+        host.files[path] = HostFile(authority.certificate if is_authority else pem)
+
+
+def supply_system(host: StackHost, stack: Stack) -> None:
+    """Give a host its users, names, sshd and directories."""
+    text, facts = statements(host), host_facts(host)
+    named = {"".join(groups) for other in stack.hosts for groups in _USERS.findall(statements(other))}
+    users = dict.fromkeys(("root", SSH_USER, "postgres", "nobody", "nogroup", *sorted(named)))
+    ids = {name: place and 990 + place for place, name in enumerate(users)}
+    homes = {name: f"/home/{name}" for name in users} | {"root": "/root"}
+    homes["postgres"] = (
+        "/var/lib/pgsql" if "/var/lib/pgsql" in text + " ".join(host.files) else "/var/lib/postgresql"
+    )
+    names = {other.name: other.address for other in stack.hosts} | stack.names
+    own = {
+        "/etc/passwd": [f"{name}:x:{ids[name]}:{ids[name]}::{homes[name]}:/bin/bash" for name in users],
+        "/etc/group": [f"{name}:x:{ids[name]}:" for name in users],
+        "/etc/outlast/ssh-passwd": [f"{name}::{ids[SSH_USER]}:{ids[SSH_USER]}::/:/bin/sh" for name in users],
+        "/etc/nsswitch.conf": [f"{table}: files" for table in ("passwd", "group", "hosts")],
+        "/etc/ssh/ssh_config": ["StrictHostKeyChecking no", "UserKnownHostsFile /dev/null", "LogLevel ERROR"],
+        # The added names stand for DNS, which is asked after the user's own file.
+        "/etc/hosts": [
+            host.text("/etc/hosts"),
+            "127.0.0.1 localhost",
+            *(f"{address} {name}" for name, address in names.items()),
+        ],
+    }
+    if locate("sshd"):
+        own |= {"/etc/outlast/sshd_config": [_SSHD], "/etc/systemd/system/ssh.service": [_SSH_UNIT]}
+    host.files |= {path: HostFile("\n".join([*lines, ""]).encode()) for path, lines in own.items()}
+    host.supply("/etc/hostname", f"{host.name}\n")
+    data = facts["data"].rstrip("/") or "/nonexistent"
+    directories, logs = (
+        [*_DIRECTORIES, *homes.values()],
+        ["/var/log/*.log", "/var/log/*/*.log", f"{data}/*log/*.log"],
+    )
+    for key, path in _STATED_PATH.findall(text):
+        is_directory = (
+            bool(re.search(r"(?i)(dir|directory|directories|chroot)$", key)) and "data" not in key.lower()
+        )
+        directories.append(path if is_directory else str(PurePosixPath(path).parent))
+        if "log" in key.lower() and not path.startswith("/dev/"):
+            logs.append(f"{path}/*.log" if is_directory else path)
+    wanted = [
+        one for one in dict.fromkeys(directories) if not f"{one}/".startswith(f"{data}/") and "%" not in one
+    ]
+    host.supply(
+        SETTINGS,
+        json.dumps(InitSettings(directories=wanted, logs=list(dict.fromkeys(logs)), port=facts["port"])),
+    )
+
+
+def write_root(root: Path, host: StackHost, links: Mapping[str, Path]) -> None:
+    """Write a host's files, and then the links whose paths are free. Raises ConfigError."""
+
+    def place(path: str) -> Path:
+        inside = root / os.path.normpath(path).lstrip("/")
+        inside.parent.mkdir(parents=True, exist_ok=True, mode=0o755)
+        return inside
+
+    for name, target in _LINKS.items():
+        (place(name).parent / target).mkdir(parents=True)
+        place(name).symlink_to(target)
+    for path, file in sorted(host.files.items(), key=lambda entry: bool(entry[1].origin)):
+        try:
+            place(path).write_bytes(file.content)
+            place(path).chmod(0o755 if file.is_executable else 0o600)
+        except OSError as error:
+            raise ConfigError(
+                f"cannot put it at {path} on {host.name}: {error.strerror}", file=file.origin
+            ) from None
+    for path, program in links.items():
+        # From here, an earlier link would lead to this machine's own files.
+        if not any(str(parent) in links for parent in PurePosixPath(path).parents):
+            with contextlib.suppress(OSError):
+                place(path).symlink_to(program)

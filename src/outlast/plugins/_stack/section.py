@@ -1,0 +1,60 @@
+"""The section ``stack`` of a cluster whose files run as written: what Outlast has learnt from them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final, TypedDict, cast
+
+from pydantic import JsonValue
+
+from outlast.config.sections import ClusterSection, HasSections
+from outlast.config.traits import SystemTraits
+
+SYSTEM: Final = "as-written"
+ROUTE: Final = "entry"
+TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)
+STACK: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
+    "stack",
+    dict,
+    "for files that run as written; stack.entry is where clients connect, such as 'host=db-vip port=5000'",
+    annotation=Mapping[str, JsonValue],
+)
+
+
+class HostFacts(TypedDict):
+    """A host. units: the unit of each program. config, member: the manager's file, and its name for the host.
+
+    port: PostgreSQL's, or 0. data: its directory.
+    """
+
+    units: dict[str, str]
+    config: str
+    member: str
+    port: int
+    data: str
+
+
+class StackFacts(TypedDict):
+    """The section's keys. The user may set only ``entry``.
+
+    Attributes:
+        manager: The system whose log rules apply.
+        entry: A connection string without a user or a database.
+        names: The address of each name.
+        outage_s: The longest failover that the timeouts allow; ``outage`` gives the sum.
+    """
+
+    files: list[str]
+    digest: str
+    manager: str
+    entry: str
+    superuser: str
+    hosts: dict[str, HostFacts]
+    names: dict[str, str]
+    outage_s: float
+    outage: str
+
+
+def facts_of(spec: HasSections) -> StackFacts:
+    """Return a cluster's section."""
+    return cast("StackFacts", STACK.of(spec))

@@ -1,0 +1,174 @@
+"""The system of clusters whose files run as written."""
+
+from __future__ import annotations
+
+import platform
+from collections.abc import Mapping
+from dataclasses import replace
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Final
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from outlast.config.serialise import to_document
+from outlast.extras import missing
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins._stack import entry, hosts, programs, roots
+from outlast.plugins._stack.cluster import StackCluster, SwitchableStack
+from outlast.plugins._stack.facts import logins, version_of
+from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
+from outlast.plugins._stack.installation import Installation
+from outlast.plugins._stack.model import HostFile, Stack
+from outlast.plugins._stack.reader import describe, read_stack
+from outlast.plugins._stack.section import STACK, SYSTEM, facts_of
+from outlast.plugins._stack.services import services_of
+from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
+from outlast.sdk import ClusterSpec, Lab, Progress, System, UnavailableError, on_demand, publish
+from outlast.systems import credentials
+from outlast.workloads.config import CLIENT_HOST
+
+_SETTABLE: Final = (
+    *(
+        "name",
+        "version",
+        "user",
+        "database",
+        "dataset",
+        "dataset_rows",
+        "sample_rows",
+        "ports",
+        "ports_if_free",
+    ),
+    *("differences", "accept_differences"),
+)
+
+
+class AsWrittenSystem(System[StackCluster]):
+    """Your own configuration files, unchanged, on sealed hosts."""
+
+    name = SYSTEM
+    cluster_type = SwitchableStack
+    workload = "append"
+    fails_over_slowly = True
+    parent_processes: Mapping[str, str] = {"postmaster": "postgres"}
+    reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Refuse every setting that the files decide."""
+        facts = facts_of(spec)
+        if not isinstance(STACK.of(spec).get("files"), list) or not facts["files"]:
+            return "specify a directory of your files instead of this system's name"
+        written, stated = to_document(ClusterSpec(**describe(facts["files"]))), to_document(spec)
+        own = dict(written.pop("stack"))  # type: ignore[arg-type]
+        if own["digest"] != facts.get("digest"):
+            return f"{facts['files'][0]} has changed since it was read; run the command again"
+        changed = [key for key, value in written.items() if key not in _SETTABLE and stated[key] != value]
+        changed += [
+            f"stack.{key}" for key, value in facts.items() if key != "entry" and own.get(key) != value
+        ]
+        if changed:
+            return (
+                f"{changed[0]} cannot be set, because your files run as written; edit the files, or translate them "
+                "with outlast import"
+            )
+        return _entry_refusal(str(facts["entry"]), facts["names"])
+
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
+        """Name the programs that this machine lacks."""
+        if reason := self.illegal(spec):
+            return reason
+        if platform.machine() not in SYSTEM_CALLS or not Path("/bin").is_symlink():
+            return (
+                "sealed hosts require x86-64 or ARM64, and a distribution whose programs are all below /usr"
+            )
+        stack = read_stack(facts_of(spec)["files"])
+        try:
+            programs.require_programs(stack)
+            programs.postgres_for(stack, spec.version)
+        except UnavailableError as error:
+            return error.message
+        lacking = missing("tls") if any(map(roots.tls_paths, stack.hosts)) else None
+        return f"{lacking.message}; {lacking.hint}" if lacking else None
+
+    def check(self, spec: ClusterSpec) -> None:
+        """Refuse rows that the dataset cannot generate."""
+        check_dataset(spec)
+
+    async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
+        """Record a version of PostgreSQL that the user chose instead of the one in the files."""
+        if self.illegal(spec) or (stated := version_of(read_stack(facts_of(spec)["files"]))) in (
+            None,
+            spec.version,
+        ):
+            return spec
+        chosen = LabDifference(
+            file="--set version",
+            yours=f"PostgreSQL {stated}",
+            lab=f"the lab runs {spec.version}",
+            decisive=False,
+        )
+        return replace(spec, differences=tuple(dict.fromkeys((*spec.differences, chosen))))
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Publish each PostgreSQL."""
+        return {name: host["port"] for name, host in facts_of(spec).get("hosts", {}).items() if host["port"]}
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> StackCluster:
+        """Return the cluster that runs in a lab."""
+        return (SwitchableStack if facts_of(spec)["manager"] in ("patroni", "repmgr") else StackCluster)(
+            lab, spec
+        )
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
+        """Make the hosts, and return once the cluster is healthy and takes writes at its entry point."""
+        stack = read_stack(facts_of(spec)["files"])
+        postgres = programs.postgres_for(stack, spec.version)
+        passfile = _supply_passwords(lab, spec, stack).passfile
+        await hosts.make_hosts(lab, stack, postgres)
+        await lab.hosts[CLIENT_HOST].put(credentials.PASSFILE, passfile.read_bytes())
+        for host in stack.hosts:  # for the stored run
+            for path in filter(None, (service.config for service in services_of(host))):
+                await lab.hosts[host.name].put(f"files/{Path(path).name}", host.files[path].content)
+        for node in spec.nodes:
+            await publish(lab, spec, self.ports(spec), node)
+        cluster = self.attach(lab, spec)
+        await Installation(cluster, stack, postgres, progress).run()
+        return cluster
+
+    async def populate(self, cluster: StackCluster, progress: Progress) -> None:
+        """Load the dataset."""
+        await load_dataset(cluster, progress)
+
+
+def _entry_refusal(text: str, names: Mapping[str, str]) -> str | None:
+    try:
+        options = conninfo_to_dict(text)
+        for name in str(options.get("host")).split(","):
+            IPv4Address(names.get(name, name))
+    except (psycopg.Error, ValueError):
+        return (
+            f"stack.entry must be like 'host=HOST port=5000', with an address or one of: {', '.join(names)}"
+        )
+    stated = sorted(options.keys() & {"user", "password", "hostaddr", "service", "passfile", "sslrootcert"})
+    return f"stack.entry must not set {stated[0]}; choose the role with --set user=NAME" if stated else None
+
+
+def _supply_passwords(lab: Lab, spec: ClusterSpec, stack: Stack) -> credentials.Credentials:
+    """Keep the passwords in the files, and give the application's role one that the poolers know."""
+    listed = entry.pooler_passwords(stack)
+    known = {name: password for name, password in (*listed.items(), *logins(stack).values()) if password}
+    credentials.choose(lab.folder, known)
+    made = credentials.generate(lab.folder, (*known, spec.user))
+    for pooler, path in () if spec.user in listed else entry.password_files(stack):
+        form = '"{}" "{}"' if pooler.program == "pgbouncer" else "{}:TEXT{}"
+        others = [
+            line
+            for line in pooler.host.text(path).splitlines()
+            if not line.startswith((f'"{spec.user}"', f"{spec.user}:"))
+        ]
+        pooler.host.files[path] = HostFile(
+            "\n".join([*others, form.format(spec.user, made.password(spec.user)), ""]).encode()
+        )
+    return made
