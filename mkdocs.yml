@@ -37,6 +37,7 @@ nav:
       - guides/driver-settings.md
       - guides/existing-cluster.md
       - guides/kubernetes.md
+      - guides/loose-files.md
       - guides/import-and-export.md
       - guides/failure-rates.md
       - guides/soak.md

@@ -16,6 +16,10 @@ from outlast.config.importers.base import Action, At, ImportNote
 from outlast.config.importers.registry import IMPORTERS
 from outlast.history._lab_differences import ACCEPT_OPTION, decisive_summary, described
 from outlast.history.wording import plural
+from outlast.plugins._stack.gaps import note_gaps
+from outlast.plugins._stack.guest.units import enabled_units
+from outlast.plugins._stack.loose import place
+from outlast.plugins._stack.loose.saving import save
 from outlast.plugins.postgres.importers.cluster_file import checked, cluster_text
 from outlast.plugins.postgres.importers.evidence import ImportedFact, ImportOptions, location
 from outlast.plugins.postgres.importers.importing import Imported, import_files
@@ -38,6 +42,7 @@ if TYPE_CHECKING:
 @click.option(
     "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write to this file instead of stdout."
 )
+@click.option("--hosts", metavar="DIR", help="Save the files unchanged as a directory of hosts instead.")
 @click.option("--system", metavar="NAME", help="Override the cluster manager.")
 @click.option("--nodes", type=click.IntRange(1, 32), metavar="N", help="Override the number of nodes.")
 @click.option("--cluster", metavar="NAME", help="The cluster to import, if the files describe several.")
@@ -65,6 +70,13 @@ def import_(
     timeouts and PostgreSQL version, and marks each as read, assumed or unknown. It then lists the differences from
     your files that keep a run from passing. With -v, it also shows how each line was used. Passwords are not imported.
     """
+    if (directory := stated.pop("hosts")) is not None:
+        if any((format_, out_file, nodes, *stated.values())):
+            raise click.UsageError(
+                "--hosts keeps your files unchanged, so it can be combined only with --json"
+            )
+        _save_hosts(files, directory, as_json=as_json)
+        return
     if stated.pop("accept_differences"):
         stated["settings"] += ("accept_differences=on",)
     options = ImportOptions(nodes=nodes, **stated)
@@ -81,6 +93,31 @@ def import_(
         click.echo(text, nl=False)
     else:
         ERR.print(literal_text(f"written: {out_file}"))
+
+
+def _save_hosts(files: tuple[str, ...], directory: str, *, as_json: bool) -> None:
+    stack = place(files)
+    save(stack, directory)
+    note_gaps(stack)  # after saving, because it lowers settings to fit this machine
+    if as_json:
+        differences: list[JSON] = [one.to_document() for one in stack.differences]
+        print_json(
+            {
+                "directory": directory,
+                "hosts": {host.name: host.address for host in stack.hosts},
+                "differences": differences,
+            }
+        )
+        return
+    lines = [
+        f"{host.name:12} {host.address:16} {', '.join(enabled_units(host.files, host.text))}"
+        for host in stack.hosts
+    ]
+    lines += [f"note: {line}" for line in described(stack.differences, decisive=False)]
+    if summary := decisive_summary(stack.differences):
+        lines += [f"warning: {summary}:", *(f"  - {line}" for line in described(stack.differences))]
+    for line in (*lines, f"written: {directory} (it contains the passwords in your files)"):
+        ERR.print(literal_text(line), soft_wrap=True)
 
 
 def _report(imported: Imported) -> Iterator[str]:

@@ -1,0 +1,198 @@
+"""Finds what the files need and the lab lacks: scripts, programs, cloud APIs, other hosts and memory."""
+
+from __future__ import annotations
+
+import os
+import re
+import resource
+import shlex
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import partial
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from outlast.hosts.state import cache_folder
+from outlast.plugins._stack.model import HostFile, Stack, StackHost
+
+_OCTET: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
+ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)")
+_COMMAND: Final = re.compile(
+    r"(?:(?:^\s*|[{,]\s*)(?:(?:\w+_)?command|\w+_cmd|on_(?:start|stop|restart|reload|role_change)|pre_promote|before_stop"
+    r"|post_(?:init|bootstrap))\s*[:=]|^\s*(?:script|notify(?:_[a-z]+)?|external-check command)\s|^Exec\w+=[+!@:]*)"
+    r"""\s*(?:'((?:[^']|'')*)'|"((?:\\.|[^"\\])*)"|([^,}]*))"""
+)
+_SUPPLIED: Final = re.compile(
+    r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?"
+    r"|pg_(ctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"
+)
+"""Programs that the lab puts wherever the files expect them."""
+_BUILTINS: Final = re.compile(
+    r"alias|break|case|cd|command|continue|declare|done|esac|eval|exit|export|fi|for|function|getopts|hash|let|local"
+    r"|mapfile|popd|pushd|read(only|array)?|return|set|shift|shopt|source|trap|type(set)?|ulimit|umask|unset|wait"
+)
+_PREFIXES: Final = re.compile(
+    r"if|then|elif|else|while|until|do|time|exec|nohup|[!{]|(\S*/)?(sudo|env|timeout|(ba)?sh|python3?)|\w+=.*|\d+s?|-\w"
+)
+_CLOUD_PROGRAMS: Final = re.compile(
+    r"aws|az|gcloud|gsutil|hcloud|doctl|openstack|oci|yc|s3cmd|kubectl|docker|patroni_aws|barman-cloud-.*"
+)
+_CLOUD: Final = re.compile(
+    r"169\.254\.169\.254|metadata\.google|\b(s3|gs|azure)://|\bimport boto|\bprovider=(aws|gce|azure)"
+    r"|-type\W+(hetzner|s3|gcs|azure)"
+    r"|https?://[\w.-]*(amazonaws\.com|googleapis\.com|azure\.com|windows\.net|hetzner\.cloud|digitalocean\.com)"
+)
+_NOT_DIALLED: Final = re.compile(
+    r"\bhost(no)?(ssl|gssenc)?\s+[^\s=]+\s+\S+\s+\d|^\s*(acl|log|nameserver|smtp_server|router_id)\s|allowlist|\b(src|brd)\s|(?i:password)\W+\S+$"
+)
+_NAMED_HOST: Final = re.compile(
+    r"(?:^\s*server\s+\S+\s+(?=\S+:\d)|[ '\"]host=|^\s*backend_hostname\d+\W+|\bhttps?://)([A-Za-z][\w.-]*+)(?![$%{]|\S*@)"
+)
+_INCLUDE: Final = re.compile(
+    r"""^\s*(?:custom_conf:|%?include[ =]|EnvironmentFile=|source |\. )[ ='"]*([\w/][\w./-]*)['"]?\s*$"""
+)
+_MEMORY: Final = re.compile(
+    r"""\b((shared_buffers|wal_buffers)["']?\s*[:= ]\s*["']?)(\d{1,15}(?:\.\d+)?)(?: ?([kMGT]?B))?"""
+)
+_UNITS: Final = {None: 8192, "B": 1, "kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
+
+
+def code_of(text: str) -> str:
+    """Return a text without its comments. Lines keep their numbers."""
+    return re.sub(r"(?m)^[ \t]*[#;!].*|[ \t]#.*|\r", "", text)
+
+
+def note_gaps(stack: Stack) -> None:
+    """Record what the lab lacks as differences, and lower the settings that do not fit in its copies of the files."""
+    moving = r"virtual_ipaddress\s*\{[^}]*|^\s*(?:delegate_ip|ip:|VIP(?:_IP)?=).*|\bip\s+a\w*\s+add.*"
+    known = {str(address.ip) for host in stack.hosts for address in host.addresses}
+    known |= {str(stack.client.ip)} if stack.client else set()
+    for file in (file for host in stack.hosts for file in host.files.values()):
+        known.update(
+            ADDRESS.findall(" ".join(re.findall(moving, code_of(file.text), re.MULTILINE | re.IGNORECASE)))
+        )
+    for host in stack.hosts:
+        for path, file in sorted(host.files.items()):
+            if (
+                file.origin
+                and b"\0" not in file.content
+                and not re.search(r"(pass(wd)?|userlist.txt|/hosts|known_hosts)$", path)
+            ):
+                _note_file(stack, host, file, known)
+                host.files[path] = _fitted(stack, file)
+    if stack.live_settings and stack.hosts:
+        _note_file(stack, stack.hosts[0], stack.live_settings, known)
+        stack.live_settings = _fitted(stack, stack.live_settings)
+
+
+def _note_file(stack: Stack, host: StackHost, file: HostFile, known: set[str]) -> None:
+    code = code_of(file.text)
+    functions = re.findall(r"(?m)^\s*(?:function\s+|(?=[\w-]+\s*\(\)))([\w-]+)", code)
+    for number, command in _commands(file, code):
+        for program in _programs(command):
+            if _CLOUD_PROGRAMS.fullmatch(PurePosixPath(program).name):
+                stack.differ(
+                    file.origin,
+                    "this line calls a cloud or container API",
+                    "the lab has no route to it",
+                    line=number,
+                )
+            elif program not in functions and not _exists(host, program):
+                stack.differ(
+                    file.origin, f"{program} is missing", "the command fails in the lab", line=number
+                )
+    for number, line in enumerate(code.split("\n"), start=1):
+        differ = partial(stack.differ, file.origin, line=number)
+        if _CLOUD.search(line):
+            differ("this line calls a cloud or container API", "the lab has no route to it")
+        elif not _NOT_DIALLED.search(line) and not line.startswith("Documentation"):
+            for name in ADDRESS.findall(re.sub(r"[\d.]{7,15}/\d+", "", line)) + _NAMED_HOST.findall(line):
+                if stack.address_of(name) not in known and not re.match(
+                    r"(0|127|2[2-5][4-9]|23\d)\.|localhost", name
+                ):
+                    differ(f"no host is {name}", "nothing answers there in the lab")
+        if (
+            (included := _INCLUDE.match(line))
+            and not host.matching(f"*{included[1]}")
+            and not _exists(host, included[1])
+        ):
+            differ(f"{included[1]} is missing", "the lab cannot include it")
+
+
+def _commands(file: HostFile, code: str) -> Iterator[tuple[int, str]]:
+    """Yield the shell commands in a script or a configuration, each with its line."""
+    if file.text.startswith("#!"):
+        interpreter = file.text[2:].partition("\n")[0]
+        yield 1, interpreter
+        # Here-documents, strings, arrays, tests and the patterns of a case are not commands.
+        data = r"""(?ms)<<-?\s*['"]?(\w+).*?^\s*\1$|\\.|"(?:\\.|[^"\\])*"|'[^']*'"""
+        data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|^[^()\n]*\)"""
+        bare = re.sub(data, lambda one: "$_" + "\n$_ " * one[0].count("\n"), code)
+        yield from enumerate(bare.split("\n") if re.search(r"sh\b", interpreter) else (), start=1)
+        return
+    for number, line in enumerate(code.split("\n"), start=1):
+        if not line.lstrip().startswith("recovery_"):  # Pgpool-II looks for these in the data directory
+            yield from ((number, "".join(values)) for values in _COMMAND.findall(line))
+
+
+def _programs(command: str) -> Iterator[str]:
+    """Yield the programs that a command names literally."""
+    lexer = shlex.shlex(command.rstrip("\\"), posix=True, punctuation_chars=True)
+    lexer.whitespace_split = True
+    try:
+        words = list(lexer)
+    except ValueError:
+        words = command.split()[:1]
+    is_first = True
+    for before, word in zip(["", *words], words, strict=False):
+        if word in (";", "&&", "||", "|", "&", "("):
+            is_first = True
+        elif is_first and before == "-c" and " " in word:
+            is_first = False
+            yield from _programs(word)
+        elif is_first and before not in ("-u", "-m") and not _PREFIXES.fullmatch(word):
+            is_first = False
+            if re.fullmatch(r"/[\w./+-]+|[A-Za-z][\w.+-]*", word) and not _BUILTINS.fullmatch(word):
+                yield word
+
+
+def _exists(host: StackHost, program: str) -> bool:
+    if _SUPPLIED.fullmatch(PurePosixPath(program).name):
+        return True
+    roots = [Path("/"), *cache_folder().glob("programs/*")]
+    for directory in ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"):
+        written = os.path.normpath(PurePosixPath(directory, program))
+        path = re.sub(r"^/(s?bin|lib)/", r"/usr/\1/", written)
+        is_installed = path.startswith("/usr/") and any(os.path.lexists(root / path[1:]) for root in roots)
+        if is_installed or written in host.files or path in host.files:
+            return True
+    return False
+
+
+def _fitted(stack: Stack, file: HostFile) -> HostFile:
+    """Return a file whose settings fit this machine. All hosts' buffers together get a quarter of its memory."""
+    share_mb = max(
+        128, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 4 // len(stack.hosts) >> 20
+    )
+    # HAProxy needs two descriptors for each connection, and some for listeners and checks.
+    connections = max(100, min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20) // 2 - 500)
+    lines, section = file.content.decode("latin-1").split("\n"), ""
+    for index, line in enumerate(lines):
+        if not (code := code_of(line)).strip() or file.content.startswith(b"#!"):
+            continue
+        differ = partial(stack.differ, file.origin, line=index + 1, decisive=False)
+        section = next(iter(re.findall(r"^\s*(global|defaults|listen|frontend|backend)\b", code)), section)
+        for size in _MEMORY.finditer(code):
+            if float(size[3]) * _UNITS[size[4]] > share_mb << 20:
+                lines[index] = lines[index].replace(size[0], f"{size[1]}{share_mb}MB", 1)
+                differ(f"{size[2]} does not fit this machine", f"the lab lowers it to {share_mb}MB")
+        if huge := re.search(r"""(?i)\b(huge_pages["']?\s*[:= ]\s*["']?)(on|true|yes|1)\b""", code):
+            lines[index] = lines[index].replace(huge[0], f"{huge[1]}try", 1)
+            differ("huge_pages is on", "the lab reserves none, and sets it to try")
+        limit = re.match(r"(\s*maxconn\s+)(\d{1,15})", code)
+        if limit and section == "global" and int(limit[2]) > connections:
+            lines[index] = line.replace(limit[0], f"{limit[1]}{connections}", 1)
+            differ(
+                "maxconn exceeds this machine's limit on open files", f"the lab lowers it to {connections}"
+            )
+    return replace(file, content="\n".join(lines).encode("latin-1"))

@@ -1,0 +1,160 @@
+"""Finds loose files, recognises their programs, and refuses those that cannot run as written."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.config.formats.templates import placeholder_in, unfilled
+from outlast.config.importers.base import merged
+from outlast.config.importers.registry import importer_of
+from outlast.plugins._stack.directory import BYTES_MAX, read_file
+from outlast.plugins._stack.gaps import code_of
+from outlast.plugins._stack.guest.units import Unit
+from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.services import HostService, services_of
+from outlast.plugins.postgres.importers._other_files import _NOT_CONFIGURATION, _OWN_FILE, _files_below
+from outlast.sdk import ConfigError, Source
+
+PRESET: Final = "/etc/systemd/system-preset/50-outlast.preset"
+TRANSLATE: Final = "'outlast import FILES --out cluster.yaml' translates such files to a cluster file"
+_IMPORTED: Final = (
+    "patroni",
+    "patronictl",
+    "repmgr",
+    "pgpool",
+    "haproxy",
+    "pgbouncer",
+    "postgresql",
+    "pg_hba",
+    "etcd",
+)
+_OTHER_KINDS: Final = {
+    "manifest": r"^apiVersion:",
+    "keepalived": r"^[ \t]*vrrp_instance\s",
+    "vip-manager": r"^trigger-key:",
+    "zookeeper": r"^(clientPort|tickTime) *=",
+    "consul": r'"(retry_join|start_join|bootstrap_expect|bind_addr)" *:|^(retry_join|bootstrap_expect|bind_addr) *=',
+    "sysctl": r"\A\s*(net|vm|kernel|fs)\.[\w.]+ *=",
+    "hosts": r"\A\s*\d+(\.\d+){3}[ \t]+[\w.-]+\s",
+}
+
+
+@dataclass(eq=False)
+class LooseFile:
+    """A file whose host and path are not known yet. kind: its format, or "" if only another file can place it."""
+
+    file: HostFile
+    kind: str = ""
+
+    @property
+    def path(self) -> Path:
+        """Its path on this machine."""
+        return Path(self.file.origin)
+
+    @cached_property
+    def source(self) -> Source:
+        """Its name and text."""
+        return Source(self.file.origin, self.file.text)
+
+    @cached_property
+    def code(self) -> str:
+        """Its text without comments."""
+        return code_of(self.file.text)
+
+    @cached_property
+    def yaml(self) -> Any:
+        """Its content as YAML. Raises ConfigError."""
+        return merged(dict(self.source.yaml([]).data))
+
+    @cached_property
+    def settings(self) -> dict[str, str]:
+        """Its ``name = value`` lines."""
+        return HostService(StackHost("", [], files={"/f": self.file}), Unit(""), "", [], "/f").settings()
+
+    @cached_property
+    def service(self) -> HostService:
+        """The service that a unit file describes."""
+        name = re.sub(r"\s", "-", self.path.name)
+        host = StackHost("%H", [], files={f"/etc/systemd/system/{name}": self.file})
+        host.supply(PRESET, f"enable {name}")
+        return services_of(host)[0]
+
+    def find(self, pattern: str) -> list[str]:
+        """Return the matches of a regular expression outside comments."""
+        return re.findall(pattern, self.code, re.MULTILINE)
+
+    def rewritten(self, text: str) -> LooseFile:
+        """Return a copy for another host. Its lines keep their numbers, so messages still name the original."""
+        return LooseFile(HostFile(text.encode(), self.file.origin), self.kind)
+
+    def refusal(self, reason: str, hint: str = TRANSLATE) -> ConfigError:
+        """Return the error for a file that cannot run."""
+        return ConfigError(reason, file=self.file.origin, hint=hint)
+
+
+def gather(stack: Stack, paths: Sequence[str]) -> list[LooseFile]:
+    """Return the files that some arguments stand for, sorted by path. Raises ConfigError."""
+    found: dict[str, LooseFile] = {}
+    size = 0
+    for path, root in _listed(paths):
+        if (file := read_file(stack, path, root)) is None:
+            continue
+        if (size := size + len(file.content)) > BYTES_MAX:
+            raise ConfigError(
+                f"the files exceed {BYTES_MAX >> 20} MiB", file=str(path), hint="leave out data and logs"
+            )
+        loose = LooseFile(file)
+        loose.kind = _kind(loose)
+        if loose.kind or not _OWN_FILE.search(loose.code):
+            found.setdefault(os.path.realpath(path), loose)
+    return [found[path] for path in sorted(found)]
+
+
+def _listed(paths: Sequence[str]) -> Iterator[tuple[Path, Path]]:
+    """Yield each file with the directory that it must be in."""
+    for given in map(Path, paths):
+        if not os.path.exists(given):  # noqa: PTH110 - pathlib raises for a path that is too long
+            raise ConfigError("there is no such file or directory", file=str(given))
+        if not given.is_dir():
+            yield given, Path("/")
+            continue
+        below = list(_files_below(given))
+        below += [path for parent in sorted({one.parent for one in below}) for path in parent.glob(".p*pass")]
+        for path in below:
+            if re.search("user.*txt", path.name) or not _NOT_CONFIGURATION.fullmatch(path.name.lower()):
+                yield path, given
+
+
+def _kind(loose: LooseFile) -> str:
+    if (
+        loose.file.content.startswith(b"#!")
+        or b"\0" in loose.file.content
+        or loose.path.suffix in (".sh", ".sql")
+    ):
+        return ""
+    kind = next((kind for kind, pattern in _OTHER_KINDS.items() if loose.find(pattern)), "")
+    if loose.find(r"^\[Service\]"):
+        kind = "unit" if loose.path.suffix == ".service" else ""
+    elif not kind:
+        try:
+            kind = importer_of(loose.source, None).name
+        except ConfigError:
+            kind = "helm" if loose.path.match("*values*.y*ml") else ""
+    if kind == "manifest" or kind not in ("", "unit", *_IMPORTED, *_OTHER_KINDS):
+        raise loose.refusal(f"this file ({kind}) describes a deployment, so it cannot run as written")
+    for number, line in enumerate(loose.code.split("\n") if kind else (), start=1):
+        is_consuls = kind in ("consul", "unit") and re.search(
+            r"\{\{ *Get", line
+        )  # Consul renders these itself
+        if (placeholder := placeholder_in(line)) and not is_consuls:
+            reason = unfilled(placeholder, file="", line=None).reason
+            raise ConfigError(
+                reason, file=loose.file.origin, line=number, hint=f"use the rendered file; {TRANSLATE}"
+            )
+    return kind

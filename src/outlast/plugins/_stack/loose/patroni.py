@@ -1,0 +1,134 @@
+"""Places Patroni's files, and supplies the nodes, passwords and pg_hba rules that they leave out."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import PurePosixPath
+from typing import Final
+
+from outlast.plugins._stack.loose.files import LooseFile
+from outlast.plugins._stack.loose.proxies import backends
+from outlast.plugins._stack.loose.site import OPEN_RULES, PASSWORD, LooseSite, extend_unit, remote, swapped
+from outlast.plugins._stack.loose.stores import hosts_in, members, place_store, store_of
+from outlast.plugins._stack.model import StackHost
+from outlast.plugins._stack.services import dig
+
+_SEED: Final = "/etc/outlast/data"
+"""Files that belong in the data directory, which must be empty until initdb has run."""
+_INITDB: Final = "/etc/outlast/initdb.sh"
+_OWN_ADDRESS: Final = re.compile(r"""\b(listen|connect_address|proxy_address|self_addr)["']?: *\S+""")
+
+
+def place_patroni(site: LooseSite) -> None:
+    """Add Patroni's nodes and their store. Raises ConfigError."""
+    files = site.of("patroni")
+    first = files[0]
+    nodes = [
+        (site.add_node(file, _own_names(file), str(file.yaml.get("name", "db1"))), file) for file in files
+    ]
+    listings = backends(site)
+    if len(files) == 1:
+        listings += [
+            site.replicas(),
+            remote(hosts_in(store_of(first)[1])),
+            *(list(members(one).values()) for one in site.of("etcd")),
+        ]
+    for host, address in site.add_other_nodes(first, *listings):
+        nodes.append((host, _copy(first, host.name, address)))
+        if first.find(
+            r"(?i)\b(no(failover|sync|stream): *(true|on|yes)|failover_priority|replicatefrom|partner_addrs)"
+        ):
+            site.note(
+                first,
+                "this node has tags or partners of its own",
+                "the lab's copies have the same",
+                decisive=True,
+            )
+    place_store(site, nodes)
+    for live in site.of("patronictl")[:1]:
+        site.stack.live_settings = live.file
+        site.placed.add(live.file.origin)
+    for host, file in nodes:
+        unit = site.run(host, "patroni", file, "/etc/patroni/patroni.yml")
+        _supply_logins(site, host, file, unit)
+        _place_server_files(site, host, file)
+        if host.matching(f"{_SEED}/*"):
+            initdb = shlex.quote(
+                str(PurePosixPath(str(dig(file.yaml, "postgresql", "bin_dir") or ""), "initdb"))
+            )
+            data = shlex.quote(str(dig(file.yaml, "postgresql", "data_dir")))
+            host.supply(_INITDB, f'#!/bin/sh\nset -e\n{initdb} "$@"\ncp -R {_SEED}/* {data}\n')
+            extend_unit(host, unit, f"Environment=PATRONI_POSTGRESQL_BIN_INITDB={_INITDB}")
+    if len({tuple(host.text(path) for path in host.matching(f"{_SEED}/*")) for host in site.nodes}) > 1:
+        site.note(
+            first,
+            "the nodes' data directories hold different files",
+            "the standbys copy the primary's",
+            decisive=True,
+        )
+
+
+def _own_names(file: LooseFile) -> list[str]:
+    values = [
+        dig(file.yaml, part, key)
+        for key in ("connect_address", "listen")
+        for part in ("postgresql", "restapi")
+    ]
+    return remote(name for value in values for name in hosts_in(value))
+
+
+def _copy(file: LooseFile, name: str, address: str) -> LooseFile:
+    names = dict.fromkeys(_own_names(file), address)
+    text = _OWN_ADDRESS.sub(lambda entry: swapped(entry[0], names), file.file.text)
+    return file.rewritten(re.sub(r"(?m)^name:.*", f"name: {name}", text))
+
+
+def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str) -> None:
+    """Supply only what no node has: a password that one node lacks is a mistake to test."""
+    replicator = next(
+        (
+            rule.user
+            for rule in site.rules
+            if rule.is_replication and rule.user.isidentifier() and rule.user != "all"
+        ),
+        "replicator",
+    )
+    sections = [dig(other.yaml, "postgresql") for other in site.of("patroni")]
+    if any(dig(section, "replication") or dig(section, "superuser") for section in sections):
+        return  # any such variable would hide this older spelling from Patroni
+    for role, user in (("superuser", "postgres"), ("replication", replicator), ("rewind", "")):
+        logins = [dig(section, "authentication", role) for section in sections]
+        for key, value in (("username", user), ("password", PASSWORD)):
+            variable = f"PATRONI_{role}_{key}".upper()
+            is_stated = any(dig(login, key) for login in logins) or any(
+                variable in one.code for one in site.files
+            )
+            if value and not is_stated and (user or any(logins)):
+                extend_unit(host, unit, f"Environment={variable}={value}")
+                site.note(file, f"the {role} login has no {key}", f"the lab sets {variable}")
+
+
+def _place_server_files(site: LooseSite, host: StackHost, file: LooseFile) -> None:
+    section = dig(file.yaml, "postgresql")
+    data, stated = (str(dig(section, key) or "").rstrip("/") for key in ("data_dir", "config_dir"))
+    directory = PurePosixPath(_SEED if stated in ("", data) else stated)
+    base = directory / str(dig(section, "custom_conf") or "postgresql.conf")
+    given = [one for one in site.files if one.path.name.endswith("postgresql.base.conf")]
+    if conf := site.pick(host, given or [one for one in site.files if one.path.name.endswith(base.name)]):
+        site.put(host, str(base), conf)
+    hba_file = dig(section, "parameters", "hba_file")
+    path = str(directory / str(hba_file or "pg_hba.conf")).replace(f"{data or _SEED}/", f"{_SEED}/")
+    if rules := site.pick(host, site.of("pg_hba")):
+        site.put(host, path, rules)
+    elif not any(one.find(r"\bpg_hba[\"']?:") for one in site.of("patroni", "patronictl")):
+        host.supply(path, OPEN_RULES)
+        site.note(file, "no file has pg_hba rules", "the lab admits every host that has the password")
+    elif not path.startswith(_SEED) and (hba_file or dig(file.yaml, "bootstrap", "pg_hba")):
+        host.supply(path, "local all all peer\n")
+        site.note(
+            file, f"{path} is missing", "the lab starts with one that admits only local users", decisive=True
+        )
+    if str(directory) != _SEED and f"{directory}/postgresql.conf" not in host.files:
+        host.supply(f"{directory}/postgresql.conf", "# PostgreSQL's defaults\n")
+        site.note(file, "config_dir has no postgresql.conf", "the lab supplies an empty one")

@@ -1,0 +1,228 @@
+"""Places what stands between clients and PostgreSQL: HAProxy, PgBouncer, Pgpool-II and virtual addresses."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from outlast.plugins._stack.gaps import ADDRESS
+from outlast.plugins._stack.loose.files import LooseFile
+from outlast.plugins._stack.loose.site import LooseSite, remote, swapped
+from outlast.plugins._stack.loose.stores import hosts_in
+from outlast.plugins._stack.model import StackHost
+from outlast.plugins.postgres.importers.haproxy_file import _OTHER_PORTS, Server, read_sections
+
+_BIND: Final = r"^\s*bind\s+([\w.*-]*:\d+)"
+_DEVICE: Final = r"""(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})"""
+_KEEPALIVED: Final = "/etc/keepalived/keepalived.conf"
+
+
+def _servers(site: LooseSite) -> list[list[Server]]:
+    sections = [section for file in site.of("haproxy") for section in read_sections(file.source)]
+    return [[server for server in one.servers if server.port not in _OTHER_PORTS] for one in sections]
+
+
+def numbered(file: LooseFile, key: str) -> dict[int, str]:
+    """Return the values of Pgpool-II's numbered settings, such as ``backend_hostname0``."""
+    found = ((re.fullmatch(rf"{key}(\d{{1,3}})", name), value) for name, value in file.settings.items())
+    return dict(sorted((int(name[1]), value) for name, value in found if name and value))
+
+
+def backends(site: LooseSite) -> list[list[str]]:
+    """Return each list of database hosts that a proxy has, the longest first."""
+    lists = [remote(server.database_host for server in servers) for servers in _servers(site)]
+    lists += [remote(numbered(file, "backend_hostname").values()) for file in site.of("pgpool")]
+    return sorted(lists, key=len, reverse=True)
+
+
+def learn_addresses(site: LooseSite) -> None:
+    """Record the virtual addresses, and the names that HAProxy gives to addresses."""
+    for server in (server for servers in _servers(site) for server in servers):
+        if ADDRESS.fullmatch(server.host) and remote([server.host]) and "." not in server.name:
+            site.stated.setdefault(server.name, server.host)
+    for file in site.of("keepalived"):
+        for block in file.find(r"virtual_ipaddress\s*\{([^}]*)"):
+            for address in re.findall(r"(?m)^\s*([\d./]+)", block):
+                site.add_virtual(address)
+    for file in site.of("vip-manager"):
+        site.add_virtual(f"{file.yaml.get('ip')}/{file.yaml.get('netmask', 24)}")
+    for file in site.of("pgpool"):
+        site.add_virtual(file.settings.get("delegate_ip", "") if _watchdogs(file) else "")
+
+
+def place_proxies(site: LooseSite) -> None:
+    """Place each proxy on the hosts that the files point to, or else on a host of its own."""
+    _place_keepalived(site)
+    _spread(
+        site,
+        "vip-manager",
+        "/etc/default/vip-manager.yml",
+        site.nodes,
+        lambda file: [name for name in [str(file.yaml.get("trigger-value"))] if site.find(name)],
+    )
+    for file in site.of("vip-manager")[:1]:
+        for host in [host for host in site.nodes if host not in _hosts_of(site, "vip-manager")]:
+            text = re.sub(r"(?m)^trigger-value:.*", f"trigger-value: {host.name}", file.file.text)
+            site.run(host, "vip-manager", file.rewritten(text), "/etc/default/vip-manager.yml")
+            site.note(file, f"{host.name} has no such file", "the lab copies this one, with that node's name")
+    floating = _hosts_of(site, "keepalived", "vip-manager")
+    _spread(site, "haproxy", "/etc/haproxy/haproxy.cfg", floating, lambda file: hosts_in(file.find(_BIND)))
+    _spread(
+        site,
+        "pgbouncer",
+        "/etc/pgbouncer/pgbouncer.ini",
+        _pooler_hosts(site) or floating,
+        lambda file: hosts_in(file.settings.get("pgbouncer.listen_addr")),
+    )
+    _place_pgpool(site, floating)
+    for _, host, file, _ in site.started:
+        if file.kind in ("keepalived", "vip-manager", "pgpool") and (devices := file.find(_DEVICE)):
+            host.device = devices[0]
+            if len(set(devices)) > 1:
+                site.note(
+                    file, "it names several interfaces", f"the host has only {devices[0]}", decisive=True
+                )
+    for file in site.of("haproxy"):
+        if set(hosts_in(file.find(_BIND))) & set(site.virtual) and not site.of("sysctl"):
+            site.note(
+                file,
+                "it binds a virtual address, and there is no sysctl file",
+                "the lab sets ip_nonlocal_bind",
+                decisive=True,
+            )
+            for host in _hosts_of(site, "haproxy"):
+                host.supply("/etc/sysctl.d/90-outlast.conf", "net.ipv4.ip_nonlocal_bind = 1\n")
+
+
+def _hosts_of(site: LooseSite, *programs: str) -> list[StackHost]:
+    return [host for program, host, _, _ in site.started if program in programs]
+
+
+def _spread(
+    site: LooseSite, program: str, path: str, likely: Sequence[StackHost], own: Callable[[LooseFile], list[str]]
+) -> None:
+    """Place a program's files. likely: the hosts for files that name none. own: returns the names of a file's host."""
+    unit, shared = "pgpool2" if program == "pgpool" else program, []
+    for file in site.of(program):
+        names = [name for name in remote(own(file)) if site.stack.address_of(name) not in site.virtual]
+        hosts = [site.host(file, names[0], f"{program}1")] if names else site.owners(file)
+        if not hosts and not likely:
+            hosts = [site.host(file, site.free_address(), f"{program}1")]
+            site.note(
+                file,
+                "no file says where this runs",
+                f"the lab gives it a host of its own, {hosts[0].name}",
+                decisive=len(site.of(program)) > 1,
+            )
+        if hosts:
+            site.run(hosts[0], program, file, path, unit)
+        else:
+            shared.append(file)
+    for host in likely if site.of(program) else ():
+        if host in _hosts_of(site, program):
+            continue
+        if picked := site.pick(host, shared):
+            site.run(host, program, picked, path, unit)
+            site.note(
+                picked,
+                "it does not name its host",
+                f"the lab runs it on {', '.join(one.name for one in likely)}",
+            )
+        elif program != "vip-manager":
+            site.note(
+                site.of(program)[0],
+                f"{host.name} has no such file",
+                f"the lab runs no {program} there",
+                decisive=True,
+            )
+
+
+def _place_keepalived(site: LooseSite) -> None:
+    files, source = site.of("keepalived"), r"\b(?:unicast|mcast)_src_ip\s+(\S+)"
+    is_on_nodes = not site.of("haproxy", "pgpool")
+    _spread(
+        site,
+        "keepalived",
+        _KEEPALIVED,
+        site.nodes if is_on_nodes and not any(file.find(source) for file in files) else [],
+        lambda file: file.find(source),
+    )
+    for file in files:
+        for peer in " ".join(file.find(r"unicast_peer\s*\{([^}]*)")).split():
+            if file.find(source) and (host := site.host(file, peer, "keepalived1")) not in _hosts_of(
+                site, "keepalived"
+            ):
+                own = file.find(source)[0]
+                site.run(
+                    host,
+                    "keepalived",
+                    file.rewritten(swapped(file.file.text, {own: peer, peer: own})),
+                    _KEEPALIVED,
+                )
+                site.note(
+                    file,
+                    f"the peer {peer} has no file",
+                    "the lab copies this one, with its priority",
+                    decisive=True,
+                )
+    if len(_hosts_of(site, "keepalived")) == 1:
+        site.note(
+            files[0], "no file describes its peers", "the lab runs keepalived on one host", decisive=True
+        )
+
+
+def _pooler_hosts(site: LooseSite) -> list[StackHost]:
+    """Return where PgBouncer must be: where HAProxy looks for it, or beside what it reaches over loopback."""
+    for file in site.of("pgbouncer"):
+        port = file.settings.get("pgbouncer.listen_port", "6432")
+        names = [one.host for servers in _servers(site) for one in servers if str(one.port) == port != "5432"]
+        if names:
+            return [site.host(file, name, "pgbouncer1") for name in remote(names)] or _hosts_of(
+                site, "haproxy"
+            )
+        targets = remote(file.find(r"\bhost\s*=\s*'?([\w.-]+)"))
+        bound = {bind.rpartition(":")[2] for one in site.of("haproxy") for bind in one.find(_BIND)}
+        if not targets and not file.find("^%include"):
+            return _hosts_of(site, "haproxy") if bound & set(file.find(r"\bport\s*=\s*(\d+)")) else site.nodes
+    return []
+
+
+def _watchdogs(file: LooseFile) -> dict[int, str]:
+    is_on = file.settings.get("use_watchdog", "").lower() in ("on", "true", "yes", "1")
+    return numbered(file, "hostname") if is_on else {}
+
+
+def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
+    peers = {
+        number: site.host(file, name, "pgpool1")
+        for file in site.of("pgpool")
+        for number, name in _watchdogs(file).items()
+    }
+    _spread(
+        site,
+        "pgpool",
+        "/etc/pgpool2/pgpool.conf",
+        list(peers.values()) or floating,
+        lambda file: hosts_in(file.settings.get("listen_addresses")),
+    )
+    for _, host, _, path in [one for one in site.started if one[0] == "pgpool"]:
+        directory = path.rpartition("/")[0]
+        for number in [number for number in peers if peers[number] is host]:
+            host.supply(f"{directory}/pgpool_node_id", f"{number}\n")
+        for name, text in {
+            "pcp.conf": "",
+            "pool_passwd": "",
+            "pool_hba.conf": "host all all 0.0.0.0/0 md5\n",
+        }.items():
+            if file := site.pick(host, [one for one in site.files if one.path.name.endswith(name)]):
+                site.put(host, f"{directory}/{name}", file)
+            else:
+                host.supply(f"{directory}/{name}", text)
+                is_needed = name == "pcp.conf" and any(one.find(r"\bpcp_\w+_node\b") for one in site.files)
+                site.note(
+                    site.of("pgpool")[0],
+                    f"there is no {name}",
+                    f"the lab supplies {'an open' if text else 'an empty'} one",
+                    decisive=is_needed,
+                )

@@ -1,0 +1,73 @@
+"""Saves a stack as a directory of hosts."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins._stack.directory import read_file
+from outlast.plugins._stack.model import LIVE_SETTINGS, HostFile, Stack
+from outlast.sdk import ConfigError
+
+DIFFERENCES: Final = "differences.jsonl"
+"""Beside the ``hosts`` file. Without it, saving would turn the lab's guesses into the user's own files."""
+
+
+def save(stack: Stack, directory: str) -> None:
+    """Write a new directory, which only its owner can read because it holds passwords. Raises ConfigError."""
+    files = {
+        host.name + os.path.normpath(f"/{path}"): file
+        for host in stack.hosts
+        for path, file in host.files.items()
+    }
+    files["hosts"] = HostFile("".join(_lines(stack)).encode())
+    files[DIFFERENCES] = HostFile(
+        "".join(f"{json.dumps(one.to_document())}\n" for one in stack.differences).encode()
+    )
+    if stack.live_settings:
+        files[LIVE_SETTINGS] = stack.live_settings
+    try:
+        with TemporaryDirectory(dir=Path(directory).absolute().parent) as scratch:
+            root = Path(scratch, "hosts")
+            root.mkdir(mode=0o700)
+            for name, file in files.items():
+                (root / name).parent.mkdir(parents=True, exist_ok=True)
+                (root / name).write_bytes(file.content)
+                (root / name).chmod(0o700 if file.is_executable else 0o600)
+            root.rename(directory)  # fails unless the directory is new or empty
+    except OSError as error:
+        raise ConfigError(
+            f"cannot save the hosts: {error.strerror}", file=directory, hint="name a new or empty directory"
+        ) from None
+
+
+def read_saved_differences(stack: Stack) -> None:
+    """Add the differences that were saved with a directory of hosts. Raises ConfigError."""
+    path = Path(stack.origin, DIFFERENCES)
+    file = read_file(stack, path, path.parent) if path.exists() else None
+    for number, line in enumerate(file.text.splitlines() if file else (), start=1):
+        try:
+            stack.differences += [LabDifference(**json.loads(line))] if line.strip() else []
+        except (ValueError, TypeError):
+            raise ConfigError(
+                "this is not a saved difference", file=str(path), line=number, hint="delete entire lines only"
+            ) from None
+
+
+def _lines(stack: Stack) -> Iterator[str]:
+    options = {
+        str(address.ip): f"  # dev={host.device} prefix={address.network.prefixlen}"
+        + (f" host={host.name}" if number else "")
+        for host in stack.hosts
+        for number, address in enumerate(host.addresses)
+    }
+    if stack.client:
+        options[str(stack.client.ip)] = f"  # prefix={stack.client.network.prefixlen}"
+    for address in dict.fromkeys([*options, *stack.names.values()]):
+        names = " ".join(name for name, own in stack.names.items() if own == address)
+        yield f"{address} {names}{options.get(address, '')}\n"

@@ -1,0 +1,319 @@
+"""The hosts that loose files name, their addresses, and which file belongs to which."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network
+from itertools import islice
+from typing import Final, NamedTuple
+
+from outlast.plugins._stack.gaps import ADDRESS
+from outlast.plugins._stack.loose.files import PRESET, TRANSLATE, LooseFile
+from outlast.plugins._stack.model import CLIENT, HostFile, Stack, StackHost
+from outlast.plugins.postgres.importers._topology import WILDCARDS, in_other_domains, machine_of
+
+HOSTS_MAX: Final = 32
+PASSWORD: Final = "outlast-lab"
+"""Stands in for a stripped password. Nothing outside the lab can reach the hosts."""
+OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"
+_RULE: Final = re.compile(
+    rf"\bhost(?:ssl|nossl)?[ \t]+(\S+)[ \t]+(\S+)[ \t]+(all|samenet|{ADDRESS.pattern}(?:/\d+|[ \t]+[\d.]+))[ \t]+(\w+)"
+)
+_NAME: Final = re.compile(r"(?![xX\d]+\.[xX\d.]+$)[A-Za-z0-9][\w.-]{0,252}", re.ASCII)
+
+
+class _HostRule(NamedTuple):
+    """A pg_hba rule for IPv4."""
+
+    is_replication: bool
+    user: str
+    address: IPv4Interface
+    admits: bool
+
+
+def remote(names: Iterable[str]) -> list[str]:
+    """Return the names and addresses that identify a host, each once."""
+    return [
+        name for name in dict.fromkeys(names) if name not in WILDCARDS and machine_of(name) != "localhost"
+    ]
+
+
+def swapped(text: str, names: dict[str, str]) -> str:
+    """Return a text in which entire names and addresses are replaced."""
+    return re.sub(r"[\w.-]+", lambda word: names.get(word[0], word[0]), text)
+
+
+class LooseSite:
+    """A stack while its files are being placed.
+
+    Attributes:
+        nodes: The hosts that run PostgreSQL.
+        stated: The addresses that the files give to names.
+        virtual: The addresses that move between hosts.
+        networks: The subnets that are larger than a /24.
+        started: Each enabled program with its host, and its file with the path.
+        placed: The origins of the files that were used.
+    """
+
+    def __init__(self, stack: Stack, files: list[LooseFile]) -> None:
+        self.stack, self.files = stack, files
+        self.nodes: list[StackHost] = []
+        self.stated: dict[str, str] = {}
+        self.virtual: list[str] = []
+        self.networks: list[IPv4Network] = []
+        self.started: list[tuple[str, StackHost, LooseFile, str]] = []
+        self.placed: set[str] = set()
+        self.rules: list[_HostRule] = []
+        self._labels: dict[str, set[str]] = {}
+        self._top = os.path.commonpath([file.path.absolute().parent for file in files])
+        ordered = self.of("patroni", "repmgr") + files
+        self._written = remote(one for file in ordered for one in ADDRESS.findall(_RULE.sub("", file.code)))
+        for file in self.of("patronictl", "patroni", "pg_hba"):
+            for databases, user, address, method in _RULE.findall(file.code):
+                with suppress(ValueError):  # PostgreSQL reports a bad mask
+                    parsed = IPv4Interface("0.0.0.0/0" if address.isalpha() else "/".join(address.split()))
+                    self.rules.append(_HostRule("replication" in databases, user, parsed, method != "reject"))
+
+    def of(self, *kinds: str) -> list[LooseFile]:
+        """Return the files of some kinds."""
+        return [file for kind in kinds for file in self.files if file.kind == kind]
+
+    def note(self, file: LooseFile, yours: str, lab: str, *, decisive: bool = False) -> None:
+        """Record something that the lab supplies, or decisively guesses."""
+        self.stack.differ(file.file.origin, yours, lab, decisive=decisive)
+
+    def find(self, name: str) -> StackHost | None:
+        """Return the host that has a name or an address."""
+        address = self._address(name)
+        return next(
+            (
+                host
+                for host in self.stack.hosts
+                if IPv4Address(address or 0) in (own.ip for own in host.addresses)
+            ),
+            None,
+        )
+
+    def _address(self, name: str) -> str:
+        known = self.stated | self.stack.names
+        alike = [one for one in known if machine_of(one) == machine_of(name)]
+        if ADDRESS.fullmatch(name) or name in known:
+            return known.get(name, name)
+        return known[alike[0]] if alike and not any(in_other_domains(one, name) for one in alike) else ""
+
+    def host(self, file: LooseFile, name: str, label: str = "", *, is_node: bool = False) -> StackHost:
+        """Return the host that a file names, adding it if it is new. label: what to call a bare address."""
+        is_address = ADDRESS.fullmatch(name)
+        if not is_address and not _NAME.fullmatch(name):
+            raise file.refusal(
+                "a host in this file is neither a name nor an IPv4 address",
+                f"fill in any placeholders; {TRANSLATE}",
+            )
+        if (host := self.find(name)) is None:
+            if len(self.stack.hosts) >= HOSTS_MAX:
+                raise file.refusal(f"the files name more than {HOSTS_MAX} hosts")
+            if not (address := self._address(name)):
+                address = self.free_address(is_node=is_node)
+                skipped = [one for one in self.replicas() if one in self._written and not self.find(one)]
+                is_unlucky = is_node and bool(
+                    skipped or (self.replicas() and not self._admits(address, True))
+                )
+                lab = f"the lab gives it {address}" + (
+                    ", though pg_hba may mean another" if is_unlucky else ""
+                )
+                self.note(file, f"{name} has no address", lab, decisive=is_unlucky)
+            host = StackHost(
+                self.unused_name(label if is_address else name, address), [IPv4Interface(f"{address}/24")]
+            )
+            self.stack.hosts.append(host)
+            self.stack.names[host.name] = address
+        if not is_address:
+            self.stack.names.setdefault(name, host.address)
+        if is_node and host not in self.nodes:
+            self.nodes.append(host)
+        return host
+
+    def unused_name(self, wanted: str, address: str = "") -> str:
+        """Return a host name like the wanted one that no other address has."""
+        name = re.sub(r"[^A-Za-z0-9_]+", "-", wanted.partition(".")[0]).strip("-_")[:50] or "host"
+        known = self.stated | self.stack.names | dict.fromkeys((CLIENT, "hosts"), "reserved")
+        names = (name, *(f"{name.rstrip('0123456789')}{number}" for number in range(2, len(known) + 3)))
+        return next(one for one in names if known.get(one, address) == address)
+
+    def add_node(self, file: LooseFile, names: Sequence[str], label: str) -> StackHost:
+        """Add the host of a node's own file. names: all that the file calls its host."""
+        addresses = [name for name in names if ADDRESS.fullmatch(name)]
+        for name in names if addresses else ():
+            self.stated |= {} if name in addresses else {name: addresses[0]}
+        if names and (other := self.find(names[0])) and other in self.nodes:
+            raise file.refusal(
+                f"this node has the address of {other.name}; the lab needs one host for each node"
+            )
+        if not names:
+            raise file.refusal("this node has no address of its own; the lab needs one host for each node")
+        if addresses and label in self.stated:  # the node knows its name better than a proxy does
+            self.stated[label] = addresses[0]
+        host = self.host(file, names[0], label, is_node=True)
+        host.addresses += [IPv4Interface(f"{one}/24") for one in addresses if not self.find(one)]
+        self.stack.names |= {
+            name: host.address for name in names if _NAME.fullmatch(name) and not self.find(name)
+        }
+        others = [self._words(other) for other in self.of(file.kind) if other is not file]
+        self._labels[host.name] = self._words(file).difference(*others) if others else set()
+        return host
+
+    def add_other_nodes(self, file: LooseFile, *listings: Sequence[str]) -> list[tuple[StackHost, str]]:
+        """Add the nodes without a file, and return how each is addressed. listings: lists of nodes, best first."""
+        first = self.nodes[0]
+        complete = (
+            one for one in listings if one[1:] and all(node in map(self.find, one) for node in self.nodes)
+        )
+        names = list(next(complete, ()))
+        if not names and len(self.nodes) == 1:
+            names = [one for one in self.replicas() if not self.find(one)] or ["", ""]
+        added = []
+        for name in names:
+            if self.find(name) not in self.nodes:
+                label = next(
+                    (one for one, at in self.stated.items() if at == name), self.unused_name(first.name)
+                )
+                host = self.host(file, name or label, label, is_node=True)
+                added.append((host, name or host.address))
+                yours = f"{host.name} has no file" if name else "the files name only one node"
+                self.note(
+                    file, yours, f"the lab copies this file to {host.name}, with that host's name and address"
+                )
+        return added
+
+    def replicas(self) -> list[str]:
+        """Return the single addresses that may replicate."""
+        allowed = [rule.address for rule in self.rules if rule.is_replication and rule.admits]
+        return remote(
+            str(one.ip)
+            for one in allowed
+            if one.network.prefixlen == 32 or (one.ip != one.network[0] and one.ip.packed[3])
+        )
+
+    def _admits(self, address: str, is_node: bool) -> bool:
+        rules = [
+            rule
+            for rule in self.rules
+            if rule.is_replication == is_node and IPv4Address(address) in rule.address.network
+        ]
+        return next((rule.admits for rule in rules if is_node or rule.user == "all"), False)
+
+    def free_address(self, *, is_node: bool = False) -> str:
+        """Return an address that no file uses. If possible, pg_hba admits it as a standby or else as a client."""
+        near = [*(host.address for host in self.stack.hosts), *self._written, "192.0.2.0"][0]
+        networks = [IPv4Network(f"{near}/24", strict=False)]
+        networks += [
+            rule.address.network for rule in self.rules if rule.admits and rule.address.network[0].packed[0]
+        ]
+        taken = {*self._written, *self.stack.names.values(), *([] if is_node else self.replicas())}
+        offered = (
+            str(one) for net in networks for one in islice(net.hosts(), 10 * (net.prefixlen <= 24), 250)
+        )
+        free = [one for one in remote(offered) if one not in taken]
+        return max(free, key=lambda one: (self._admits(one, is_node), self._admits(one, False)))
+
+    def add_virtual(self, written: str) -> None:
+        """Add an address that moves between hosts. It may have a prefix length."""
+        with suppress(ValueError):  # its program reports that
+            address = IPv4Interface(written)
+            self.virtual.append(str(address.ip))
+            self.networks.append(address.network)
+            self.stack.names[self.unused_name("vip", str(address.ip))] = str(address.ip)
+
+    def _words(self, file: LooseFile) -> set[str]:
+        path = os.path.relpath(file.path, self._top).lower()
+        return {
+            word
+            for pattern in (r"[^/._]+", r"[a-z]+\d*", r"[1-9]\d*", ADDRESS)
+            for word in re.findall(pattern, path)
+        }
+
+    def owners(self, file: LooseFile) -> list[StackHost]:
+        """Return the one host that a file's path names, as ``db1/haproxy.cfg`` does, or none."""
+        words = {word for word in self._words(file) if not word.isdecimal()} - {
+            file.kind,
+            "patroni",
+            "repmgr",
+            "etcd",
+            "yml",
+        }
+        hosts = [host for host in self.stack.hosts if host.name.lower() in words]
+        hosts = hosts or [host for host in self.stack.hosts if words & self._words_for(host)]
+        return hosts if len(hosts) == 1 else []
+
+    def _words_for(self, host: StackHost) -> set[str]:
+        return {host.name.lower(), host.address, *self._labels.get(host.name, ())}
+
+    def pick(
+        self, host: StackHost, files: Sequence[LooseFile], beside: LooseFile | None = None
+    ) -> LooseFile | None:
+        """Return the file whose path fits a host best. beside: a file that it goes with."""
+        words = self._words_for(host) | (self._words(beside) if beside else set())
+        scores = {
+            file: (
+                host in self.owners(file),
+                not self.owners(file),
+                len(words & self._words(file)),
+                host.address in file.find(ADDRESS.pattern),
+            )
+            for file in files
+        }
+        best = [file for file in files if scores[file] == max(scores.values())]
+        if len({file.code for file in best}) > 1 or (best and not any(scores[best[0]][:2])):
+            self.note(
+                best[0],
+                f"it is unclear which such file {host.name} has",
+                "the lab uses this one",
+                decisive=True,
+            )
+        self.placed |= {file.file.origin for file in best if file.code == best[0].code}
+        return best[0] if best else None
+
+    def put(self, host: StackHost, path: str, file: LooseFile) -> None:
+        """Give a host a file, unless another is at that path."""
+        if (
+            host.files.setdefault(os.path.normpath(f"/{path.lstrip('/')}"), file.file).content
+            == file.file.content
+        ):
+            self.placed.add(file.file.origin)
+
+    def run(self, host: StackHost, program: str, file: LooseFile | None, path: str, name: str = "") -> str:
+        """Enable a program and return its unit's name. Its file goes where the user's unit reads it, or to path."""
+        name = name or program
+        units = [unit for unit in self.of("unit") if unit.service.program == program]
+        if unit := file if file and file.kind == "unit" else self.pick(host, units, file):
+            name = name if self.owners(unit) and name in unit.path.stem else unit.service.unit.name
+            self.put(host, f"/etc/systemd/system/{name}.service", unit)
+            path = _path_in(unit, path).replace("%H", host.name)
+        if file and file is not unit:
+            self.put(host, path, file)
+            self.started.append((program, host, file, path))
+            if tree := re.search(r"([^/]+)/etc/", os.path.relpath(file.path, self._top).lower()):
+                self._labels.setdefault(host.name, set()).update(() if self.owners(file) else tree.groups())
+        if (line := f"enable {name}.service\n") not in host.text(PRESET):
+            host.files[PRESET] = HostFile((host.text(PRESET) + line).encode())
+        return name
+
+
+def _path_in(unit: LooseFile, usual: str) -> str:
+    """Return the path from which a unit reads the file that is usually at another."""
+    if usual.startswith("/etc/default/") and "." not in usual:
+        return unit.service.unit.get("EnvironmentFile", usual).lstrip("-")
+    line = " ".join(unit.service.argv)
+    if stated := re.search(r"[ =](/\S+\.(ya?ml|conf|cfg|ini|json|hcl))\b", line):
+        return stated[1]
+    directory = re.search(r"(?:-config-dir[ =]|/patroni | -f )(/\S+)", line)
+    return f"{directory[1]}/{usual.rpartition('/')[2]}" if directory else usual
+
+
+def extend_unit(host: StackHost, name: str, *lines: str) -> None:
+    """Add directives to a service in a drop-in, so that the user's unit stays as it is."""
+    path = f"/etc/systemd/system/{name}.service.d/outlast.conf"
+    host.files[path] = HostFile("\n".join([host.text(path).strip() or "[Service]", *lines, ""]).encode())

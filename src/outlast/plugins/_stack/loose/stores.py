@@ -1,0 +1,253 @@
+"""Places the files of etcd, Consul and ZooKeeper, or supplies them on the hosts that Patroni names."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.plugins._stack.loose.files import LooseFile
+from outlast.plugins._stack.loose.site import LooseSite, extend_unit, remote, swapped
+from outlast.plugins._stack.model import HostFile, StackHost
+from outlast.plugins._stack.services import dig
+from outlast.plugins.postgres.importers.draft import host_and_port, words_of
+
+_PORTS: Final = {"etcd": 2379, "etcd3": 2379, "consul": 8500, "zookeeper": 2181}
+_PATHS: Final = {
+    "etcd": "/etc/default/etcd",
+    "consul": "/etc/consul.d/consul.json",
+    "zookeeper": "/etc/zookeeper/conf/zoo.cfg",
+}
+_ETCD_YAML: Final = "/etc/etcd/etcd.conf.yml"
+_CERTIFICATE, _KEY = "/etc/outlast/store.crt", "/etc/outlast/store.key"
+
+
+def hosts_in(value: object) -> list[str]:
+    """Return the hosts in a list of URLs or of ``host:port``."""
+    return [host_and_port(word)[0] for word in words_of(value or "")]
+
+
+def store_of(file: LooseFile) -> tuple[str, list[str]]:
+    """Return the section of a patroni.yml that names its store, and the store's endpoints. Raises ConfigError."""
+    for section in _PORTS:
+        for key in ("hosts", "url", "host", "proxy"):
+            if value := dig(file.yaml, section, key):
+                return section, list(words_of(value))
+    if "consul" in file.yaml:
+        return "consul", ["127.0.0.1"]
+    if "raft" in file.yaml:
+        return "raft", []
+    raise file.refusal("this file names no host of etcd, Consul or ZooKeeper")
+
+
+def _option(name: str) -> str:
+    """Return a pattern for an option of etcd and its value: a variable, a YAML key or a flag."""
+    return rf"""(?im)(?:^|--|\bETCD_){name.replace("-", "[-_]")}[ \t]*[=: ][ \t]*(?:[>|]-?\s+)?["']?((?:,[\s\\]*(?=\S+://)|[^\s"'])+)"""
+
+
+def members(file: LooseFile) -> dict[str, str]:
+    """Return the host of each member that an etcd configuration lists."""
+    return dict(re.findall(r"([\w.-]+)=\w+://([^:,]+)", ",".join(file.find(_option("initial-cluster")))))
+
+
+def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -> None:
+    """Add the store. nodes: each host of Patroni with its file."""
+    first = nodes[0][1]
+    section, endpoints = store_of(first)
+    if section == "raft":
+        return
+    program = section.rstrip("3")
+    units = [unit for unit in site.of("unit") if program == "etcd" and members(unit)]
+    files = site.of(program) or units
+    if files and program == "etcd":
+        _place_etcd(site, files, first)
+    ports: dict[str, int] = {}
+    for node, file in nodes:
+        for name, port in map(host_and_port, store_of(file)[1]):
+            if name in site.virtual or (
+                files and program == "etcd" and remote([name]) and not site.find(name)
+            ):
+                site.note(
+                    file,
+                    f"no file says what serves {program} at {name}",
+                    "the lab adds nothing there",
+                    decisive=True,
+                )
+                continue
+            host = site.host(file, name, f"{program}1") if remote([name]) else node
+            port = port or host_and_port(f":{dig(file.yaml, section, 'port')}")[1] or _PORTS[section]
+            if ports.setdefault(host.name, port) != port and not files:
+                raise file.refusal(f"several members of {program} share one address")
+    hosts = [host for host in site.stack.hosts if host.name in ports]
+    if not files:
+        _supply(site, first, program, hosts, ports)
+        lab = f"the lab runs it on {', '.join(ports)}"
+        site.note(first, f"there is no {program} configuration", lab)
+        if not remote(hosts_in(endpoints)):
+            site.note(
+                first, f"a local endpoint does not say where the members of {program} are", lab, decisive=True
+            )
+    elif program == "consul":
+        _place_consul(site, files, hosts)
+    elif program == "zookeeper":
+        _place_zookeeper(site, files, hosts)
+    if (
+        files
+        and hosts == [nodes[0][0]]
+        and len(nodes) > len(site.of("patroni"))
+        and len(members(files[0])) != 1
+    ):
+        site.note(
+            first,
+            f"this node uses only its own {program}",
+            "the lab's copies use that one too",
+            decisive=True,
+        )
+
+
+def _own_etcd(file: LooseFile) -> list[str]:
+    urls = file.find(_option("initial-advertise-peer-urls")) + file.find(
+        _option("(?:advertise|listen)-(?:client|peer)-urls")
+    )
+    return remote(hosts_in(",".join(urls)))
+
+
+def _place_etcd(site: LooseSite, files: Sequence[LooseFile], patroni: LooseFile) -> None:
+    done: list[StackHost] = []
+    for file in files:
+        own = _own_etcd(file) or remote(hosts_in(store_of(patroni)[1])) or [site.nodes[0].name]
+        if address := next((one for one in own if re.fullmatch(r"[\d.]+", one)), ""):
+            site.stated |= {one: address for one in own if re.search("[a-zA-Z]", one)}
+        if (host := site.host(file, own[0], "etcd1")) in done:
+            raise file.refusal("several members of etcd share one address")
+        done.append(host)
+        _run_etcd(site, host, file, patroni)
+    first = files[0]
+    for name, address in members(first).items():
+        if remote([address]) and (host := site.host(first, address, "etcd1")) not in done:
+            _run_etcd(site, host, _copy_etcd(first, name, address), patroni)
+            site.note(
+                first, f"the member {name} has no file", "the lab copies this one, with that name and address"
+            )
+
+
+def _copy_etcd(file: LooseFile, name: str, address: str) -> LooseFile:
+    names = dict.fromkeys(_own_etcd(file), address)
+    text = re.sub(_option(r"\S*-urls"), lambda one: swapped(one[0], names), file.file.text)
+    return file.rewritten(re.sub(_option("name"), lambda one: one[0].removesuffix(one[1]) + name, text))
+
+
+def _run_etcd(site: LooseSite, host: StackHost, file: LooseFile, patroni: LooseFile) -> None:
+    is_yaml = file.kind == "etcd" and bool(file.find(r"^[a-z-]+:"))
+    units = [unit for unit in site.of("unit") if unit.service.program == "etcd"]
+    stated = "\n".join(one.code for one in (file, *units))
+    needs_v2 = store_of(patroni)[0] == "etcd" and not re.search("(?i)enable.v2", stated)
+    if needs_v2:
+        site.note(
+            file, "Patroni uses the v2 API, which is on by default only up to etcd 3.3", "the lab turns it on"
+        )
+        # With a configuration file, etcd ignores flags and variables.
+        file = file.rewritten(f"{file.file.text}\nenable-v2: true\n") if is_yaml else file
+    unit = site.run(host, "etcd", file, _ETCD_YAML if is_yaml else _PATHS["etcd"])
+    if is_yaml:
+        if not units:
+            extend_unit(host, unit, f"Environment=DAEMON_ARGS=--config-file={_ETCD_YAML}")
+        return
+    if needs_v2:
+        extend_unit(host, unit, "Environment=ETCD_ENABLE_V2=true")
+    for name, address in members(file).items():
+        if site.find(address) is host and not re.search(_option("name"), stated):
+            extend_unit(host, unit, f"Environment=ETCD_NAME={name}")
+            site.note(file, "the member has no name", "the lab takes it from the list of members")
+
+
+def _place_consul(site: LooseSite, files: Sequence[LooseFile], named: Sequence[StackHost]) -> None:
+    own: dict[str, list[LooseFile]] = {}
+    shared, wanted = [], [host.name for host in named]
+    for file in files:
+        names = remote(file.find(r'(?:advertise|bind)_addr"?\s*[:=]\s*"([\d.]+)"'))
+        hosts = [site.host(file, names[0], "consul1")] if names else site.owners(file)
+        if hosts:
+            own.setdefault(hosts[0].name, []).append(file)
+        else:
+            shared.append(file)
+        peers = remote(hosts_in(",".join(file.find(r'_join"?\s*[:=]\s*\[([^]=]*)\]'))))
+        wanted += [site.host(file, name, "consul1").name for name in peers]
+    for host in [host for host in site.stack.hosts if host.name in (*own, *wanted)]:
+        if host.name not in own:
+            own[host.name] = [site.pick(host, shared) or _copy_consul(site, host, files[0])]
+        for file in own[host.name]:
+            site.run(host, "consul", file, f"/etc/consul.d/{file.path.name}")
+
+
+def _copy_consul(site: LooseSite, host: StackHost, file: LooseFile) -> LooseFile:
+    site.note(
+        file,
+        f"{host.name} has no Consul configuration",
+        "the lab copies this one, with its role",
+        decisive=True,
+    )
+    text = re.sub(r'(_addr"?\s*[:=]\s*")(?!0\.|127\.)[\d.]+', rf"\g<1>{host.address}", file.file.text)
+    return file.rewritten(re.sub(r'(node_name"?\s*[:=]\s*")[^"]+', rf"\g<1>{host.name}", text))
+
+
+def _place_zookeeper(site: LooseSite, files: Sequence[LooseFile], named: Sequence[StackHost]) -> None:
+    servers = {
+        key.removeprefix("server."): site.host(file, name, "zookeeper1")
+        for file in files
+        for key, value in file.settings.items()
+        if key.startswith("server.")
+        for name in remote([value.partition(":")[0]])
+    }
+    for number, host in list(servers.items()) or [("1", host) for host in named]:
+        file = site.pick(host, files) or files[0]
+        site.run(host, "zookeeper", file, _PATHS["zookeeper"])
+        site.put(
+            host, f"{file.settings.get('datadir', '')}/myid", LooseFile(HostFile(f"{number}\n".encode()))
+        )
+
+
+def _supply(
+    site: LooseSite, patroni: LooseFile, program: str, hosts: Sequence[StackHost], ports: dict[str, int]
+) -> None:
+    has_tls = "https" in str(patroni.yaml[store_of(patroni)[0]])
+    for number, host in enumerate(hosts, start=1):
+        if program == "zookeeper":
+            text = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\n"
+            text += f"clientPort={ports[host.name]}\n"
+            text += "admin.enableServer=false\n"
+            text += "".join(f"server.{at}={one.address}:2888:3888\n" for at, one in enumerate(hosts, start=1))
+            host.supply("/var/lib/zookeeper/myid", f"{number}\n")
+        else:
+            text = (_etcd if program == "etcd" else _consul)(host, hosts, ports[host.name], has_tls)
+        site.run(host, program, LooseFile(HostFile(text.encode())), _PATHS[program])
+
+
+def _etcd(host: StackHost, hosts: Sequence[StackHost], port: int, has_tls: bool) -> str:
+    scheme = "https" if has_tls else "http"
+    options = {
+        "NAME": host.name,
+        "LISTEN_CLIENT_URLS": f"{scheme}://0.0.0.0:{port}",
+        "ADVERTISE_CLIENT_URLS": f"{scheme}://{host.address}:{port}",
+        "LISTEN_PEER_URLS": f"http://{host.address}:2380",
+        "INITIAL_ADVERTISE_PEER_URLS": f"http://{host.address}:2380",
+        "INITIAL_CLUSTER": ",".join(f"{one.name}=http://{one.address}:2380" for one in hosts),
+        "ENABLE_V2": "true",
+    } | ({"CERT_FILE": _CERTIFICATE, "KEY_FILE": _KEY} if has_tls else {})
+    return "".join(f"ETCD_{name}={value}\n" for name, value in options.items())
+
+
+def _consul(host: StackHost, hosts: Sequence[StackHost], port: int, has_tls: bool) -> str:
+    options = {
+        "server": True,
+        "bootstrap_expect": len(hosts),
+        "data_dir": "/var/lib/consul",
+        "bind_addr": host.address,
+        "client_addr": "0.0.0.0",
+        "ports": {"http": -1, "https": port} if has_tls else {"http": port},
+        "retry_join": [one.address for one in hosts if one is not host],
+        "retry_interval": "1s",
+        "disable_update_check": True,
+    } | ({"cert_file": _CERTIFICATE, "key_file": _KEY} if has_tls else {})
+    return json.dumps(options, indent=2) + "\n"

@@ -1,0 +1,176 @@
+"""Loose files are placed unchanged, and whatever the lab supplies or lacks is listed."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from outlast.cli.tools.imports import import_
+from outlast.errors import ConfigError
+from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.gaps import note_gaps
+from outlast.plugins._stack.guest.units import enabled_units
+from outlast.plugins._stack.loose import place
+from outlast.plugins._stack.loose.saving import read_saved_differences, save
+from outlast.plugins._stack.model import FIRST_BOOT, Stack
+
+CONFIG = "/etc/patroni/patroni.yml"
+HAPROXY = "listen pg\n  bind *:5000\n  server db1 192.0.2.1:5432\n  server east 192.0.2.7:5432\n"
+
+
+def node(more: str = "", host: str = "192.0.2.1", store: str = "etcd3: {host: '192.0.2.20:2379'}") -> str:
+    return f"scope: s\nname: db{host[-1]}\n{store}\npostgresql:\n  connect_address: {host}:5432\n  data_dir: /d\n{more}"
+
+
+def placed(root: Path, files: dict[str, str]) -> Stack:
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    stack = place([str(root)])
+    note_gaps(stack)
+    return stack
+
+
+def hosts_of(stack: Stack, unit: str) -> list[str]:
+    return [host.address for host in stack.hosts if unit in enabled_units(host.files, host.text)]
+
+
+def decisive(stack: Stack) -> list[tuple[str, int | None, str]]:
+    return [(Path(one.file).name, one.line, one.yours) for one in stack.differences if one.decisive]
+
+
+def test_a_single_node_is_copied_to_the_proxys_servers_but_its_store_is_not(tmp_path: Path) -> None:
+    store = "etcd3: {host: '192.0.2.1:2379'}"
+    stack = placed(tmp_path, {"p.yml": node(store=store), "haproxy.cfg": HAPROXY})
+    assert stack.hosts[0].text(CONFIG) == node(store=store)
+    assert stack.hosts[1].text(CONFIG) == node(host="192.0.2.7", store=store).replace("db7", "east")
+    assert hosts_of(stack, "etcd") == ["192.0.2.1"]
+    assert decisive(stack) == []
+
+
+@pytest.mark.parametrize("section", ["etcd", "etcd3", "consul", "zookeeper"])
+def test_the_store_runs_on_exactly_the_named_hosts(tmp_path: Path, section: str) -> None:
+    stack = placed(tmp_path, {"p.yml": node(store=f"{section}: {{hosts: [192.0.2.1, 192.0.2.9]}}")})
+    assert hosts_of(stack, section.rstrip("3")) == ["192.0.2.1", "192.0.2.9"]
+
+
+def test_one_etcd_file_stands_for_its_other_members(tmp_path: Path) -> None:
+    text = (
+        'ETCD_NAME="{}"\nETCD_LISTEN_PEER_URLS="http://192.0.2.{}:2380"\n'
+        'ETCD_INITIAL_CLUSTER="a=http://192.0.2.20:2380,b=http://192.0.2.21:2380"\n'
+    )
+    stack = placed(tmp_path, {"p.yml": node(), "etcd": text.format("a", 20)})
+    assert stack.hosts[-1].text("/etc/default/etcd") == text.format("b", 21)
+
+
+def test_names_and_the_client_fit_the_rules_and_no_rule_is_added(tmp_path: Path) -> None:
+    rules = "  pg_hba:\n  - host replication r 198.51.100.0/24 md5\n  - host all all 203.0.113.5/32 md5\n"
+    stack = placed(tmp_path, {f"{name}.yml": node(rules, name) for name in ("db1", "db2")})
+    assert hosts_of(stack, "patroni") == ["198.51.100.11", "198.51.100.12"]
+    assert str(stack.client) == "203.0.113.5/24"
+    assert not stack.hosts[0].matching("*pg_hba.conf")
+
+
+def test_a_password_that_only_one_node_lacks_is_not_supplied(tmp_path: Path) -> None:
+    login = "  authentication: {replication: {username: r, password: x}}\n"
+    stack = placed(tmp_path, {"a.yml": node(login), "b.yml": node(host="192.0.2.2")})
+    drop_in = stack.hosts[1].text("/etc/systemd/system/patroni.service.d/outlast.conf")
+    assert "PATRONI_SUPERUSER_PASSWORD" in drop_in
+    assert "PATRONI_REPLICATION" not in drop_in
+
+
+def test_files_go_where_others_name_them_and_the_rest_is_decisive(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to(__file__)
+    files = {
+        "p.yml": node("  callbacks: {on_start: /srv/up.sh}\n"),
+        "patroni.service": "[Service]\nExecStart=/opt/bin/patroni /opt/node.yml\n",
+        "up.sh": "#!/bin/sh\ntrue\n",
+        "stray.sh": "#!/bin/sh\ntrue\n",
+    }
+    stack = placed(tmp_path, files)
+    assert {"/opt/node.yml", "/srv/up.sh"} <= stack.hosts[2].files.keys()
+    assert [name for name, _, _ in decisive(stack)] == ["link", "stray.sh"]
+
+
+def test_proxies_follow_the_virtual_address_and_loopback(tmp_path: Path) -> None:
+    vrrp = (
+        "vrrp_instance a {\n interface ens5\n unicast_src_ip SELF\n virtual_ipaddress {\n 192.0.2.99\n }\n}\n"
+    )
+    files = {f"k{last}.conf": vrrp.replace("SELF", f"192.0.2.{last}") for last in (31, 32)}
+    files |= {
+        "p.yml": node(),
+        "haproxy.cfg": HAPROXY,
+        "b.ini": "[databases]\n* = host=127.0.0.1\n[pgbouncer]\n",
+    }
+    stack = placed(tmp_path, files)
+    assert hosts_of(stack, "haproxy") == ["192.0.2.31", "192.0.2.32"]
+    assert hosts_of(stack, "pgbouncer") == hosts_of(stack, "patroni")
+    assert (stack.hosts[-1].device, stack.names["vip"], decisive(stack)) == ("ens5", "192.0.2.99", [])
+
+
+def test_the_lowest_repmgr_node_is_the_first_primary(tmp_path: Path) -> None:
+    stack = placed(tmp_path, {f"{n}.conf": f"node_id={n}\nconninfo='host=n{n} user=r'\n" for n in (10, 9)})
+    assert [host.name for host in stack.hosts] == ["n9", "n10"]
+    assert "primary register" in stack.hosts[0].text(FIRST_BOOT)
+    assert "-h n9 " in stack.hosts[1].text(FIRST_BOOT)
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (node(), "has the address of db1"),
+        (node(host="<ip>"), "neither a name nor"),
+        (node("  bin_dir: '{{ bin }}'\n"), "unrendered template"),
+        ("services:\n  db: {image: postgres}\n", "describes a deployment"),
+    ],
+)
+def test_what_cannot_run_is_refused(tmp_path: Path, text: str, reason: str) -> None:
+    with pytest.raises(ConfigError, match=reason) as refused:
+        placed(tmp_path, {"a.yml": node(), "b.yml": text})
+    assert "outlast import" in str(refused.value.hint)
+
+
+def test_gaps_have_their_file_and_line(tmp_path: Path) -> None:
+    script = (
+        '#!/bin/sh\nlog() { echo "a; b"; }\ncase $1 in\n start|stop) log x ;;\nesac\ncat <<END\nno command\nEND\n'
+        "aws ec2 x\nsudo -u x no-such-fence\necho 198.51.100.4 # 198.51.100.5\n"
+    )
+    callbacks = "  callbacks: {on_start: /srv/up.sh, on_stop: 'true && /srv/gone.sh'}\n"
+    assert decisive(placed(tmp_path, {"p.yml": node(callbacks), "up.sh": script})) == [
+        ("p.yml", 7, "/srv/gone.sh is missing"),
+        ("up.sh", 9, "this line calls a cloud or container API"),
+        ("up.sh", 10, "no-such-fence is missing"),
+        ("up.sh", 11, "no host is 198.51.100.4"),
+    ]
+
+
+def test_only_the_settings_that_do_not_fit_are_lowered(tmp_path: Path) -> None:
+    text = node("  parameters: {shared_buffers: 9TB, wal_buffers: 16MB, huge_pages: 'on'}\n")
+    stack = placed(
+        tmp_path, {"p.yml": text, "h.cfg": f"global\n maxconn 9000000\n{HAPROXY} maxconn 8000000\n"}
+    )
+    assert "MB, wal_buffers: 16MB, huge_pages: 'try'}" in stack.hosts[0].text(CONFIG)
+    proxy = stack.hosts[-1].text("/etc/haproxy/haproxy.cfg")
+    assert ("9000000" in proxy, "8000000" in proxy) == (False, True)
+    assert [one.line for one in stack.differences if one.line] == [7, 7, 2]
+
+
+def test_saved_hosts_read_back_with_their_guesses(tmp_path: Path) -> None:
+    stack = placed(tmp_path / "in", {"p.yml": node(host="192.0.2.255", store="consul: {host: localhost}")})
+    out = str(tmp_path / "out")
+    result = CliRunner().invoke(import_, [stack.origin, "--hosts", out, "--json"])
+    assert json.loads(result.stdout)["hosts"]["db5"] == "192.0.2.255"
+    back = read_directory(out)
+    read_saved_differences(back)
+    assert decisive(back)
+    assert (back.names, back.client, back.differences) == (stack.names, stack.client, stack.differences)
+    for one, other in zip(stack.hosts, back.hosts, strict=True):
+        assert (one.name, one.addresses) == (other.name, other.addresses)
+        assert {path: one.text(path) for path in one.files} == {
+            path: other.text(path) for path in other.files
+        }
+    with pytest.raises(ConfigError, match="not empty"):
+        save(stack, out)
