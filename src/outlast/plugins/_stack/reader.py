@@ -13,6 +13,9 @@ from outlast.config.validate import validate
 from outlast.plugins._stack import facts
 from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
+from outlast.plugins._stack.gaps import note_gaps
+from outlast.plugins._stack.loose import place
+from outlast.plugins._stack.loose.saving import read_saved_differences
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts
 from outlast.plugins._stack.services import STORES, dig, note_units, running, supply_units
@@ -27,9 +30,12 @@ _NOT_SHOWN: Final = (
 
 def read_stack(paths: Sequence[str]) -> Stack:
     """Return the hosts that files or a directory describe. Raises ConfigError."""
-    if len(paths) != 1 or not has_hosts(paths[0]):
-        raise ConfigError("expected a hosts file and one directory for each host", file=paths[0])
-    stack = read_directory(paths[0])
+    if len(paths) == 1 and has_hosts(paths[0]):
+        stack = read_directory(paths[0])
+        read_saved_differences(stack)
+    else:
+        stack = place(paths)
+    note_gaps(stack)
     for host in stack.hosts:
         supply_units(host)
     if not running(stack, "patroni", "postgres"):

@@ -100,7 +100,11 @@ def _hosts_of(site: LooseSite, *programs: str) -> list[StackHost]:
 
 
 def _spread(
-    site: LooseSite, program: str, path: str, likely: Sequence[StackHost], own: Callable[[LooseFile], list[str]]
+    site: LooseSite,
+    program: str,
+    path: str,
+    likely: Sequence[StackHost],
+    own: Callable[[LooseFile], list[str]],
 ) -> None:
     """Place a program's files. likely: the hosts for files that name none. own: returns the names of a file's host."""
     unit, shared = "pgpool2" if program == "pgpool" else program, []

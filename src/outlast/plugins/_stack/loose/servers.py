@@ -145,7 +145,13 @@ class _ServerSetup:
     """Gives a host PostgreSQL's files and unit. file: the manager's. passwords: those of its roles."""
 
     def __init__(
-        self, site: LooseSite, host: StackHost, file: LooseFile, data: str, port: str, passwords: dict[str, str]
+        self,
+        site: LooseSite,
+        host: StackHost,
+        file: LooseFile,
+        data: str,
+        port: str,
+        passwords: dict[str, str],
     ) -> None:
         self.site, self.host, self.file, self.port, self.passwords = site, host, file, port, passwords
         version = _version(site)
