@@ -30,7 +30,8 @@ _SECRET_VALUE: Final = re.compile(
         {_NAME} \\?["']? [ \t]*[=:][ \t]*
         | -{_NAME} [ \t]+ (?!-)
         | {_NAME} [ \t]+ (?=')
-        | \b(?:sshpass[ \t]+-p[ \t]* | (?:stats[ \t]+auth | bearer | authorization:[ \t]*\w+)[ \t]+)
+        | \b(?:sshpass[ \t]+-p[ \t]* | (?:stats[ \t]+auth | auth_pass | encrypt"?[ \t]*[=:]
+             | bearer | authorization:[ \t]*\w+)[ \t]+)
         | [ \t](?:-u|--user)[ \t=]+ (?=\S+:)
     )(?:
         (?P<nested>''(?=[^\s'])|\\['"]) (?:'{{4}}|.)+? (?P=nested)  # quoted inside a quoted value

@@ -13,6 +13,7 @@ from outlast.checkers.causes.rules import CauseRule
 from outlast.checkers.definition import definition_of
 from outlast.config.loader import stored_drill
 from outlast.config.stored import stored_cluster
+from outlast.config.traits import traits_of
 from outlast.history.assessment import FindingKind
 from outlast.history.store import RunDocument
 from outlast.systems.assessment import ObservedSymptom
@@ -53,7 +54,7 @@ def with_setting_change(
 def _advised(
     finding: Finding, cause: Cause, rule: CauseRule, document: RunDocument, settings: Mapping[str, str]
 ) -> Cause:
-    if cause.remedy and not rule.changes:
+    if (cause.remedy and not rule.changes) or traits_of(document.system).runs_user_files:
         return cause
     system, spec = SYSTEMS[document.system], stored_cluster(document.cluster, document.name)
     symptoms = list(_symptoms(finding, rule, document))

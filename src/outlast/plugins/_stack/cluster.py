@@ -12,10 +12,13 @@ from typing import Any, Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from outlast.clusters.lookup import write_spec
+from outlast.history._lab_differences import LabDifference
 from outlast.history._server_names import note_servers
 from outlast.history.cluster_logs import LOG_RULES
 from outlast.plugins._stack import faults, hosts
 from outlast.plugins._stack.facts import MANAGERS
+from outlast.plugins._stack.guest.commands import UNSUPPORTED
 from outlast.plugins._stack.guest.journal import FAILED
 from outlast.plugins._stack.section import ROUTE, facts_of
 from outlast.plugins.postgres.servers import views
@@ -31,6 +34,7 @@ from outlast.plugins.postgres.servers.inspection import survey
 from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.process_watch import waits
 from outlast.plugins.postgres.servers.sighting import ServerSighting, one_line
+from outlast.run.node_logs import end_of
 from outlast.sdk import (
     JSON,
     ClusterError,
@@ -157,9 +161,13 @@ class StackCluster(ProbedServers):
         return (await self.view()).primary
 
     async def start_node(self, node: str) -> None:
-        """Boot a host, or start its enabled services. A service may wait for its peers, so this does not."""
-        if not await hosts.boot(self.lab.hosts[node]):
-            await hosts.run_on(self.lab.hosts[node], "timeout", "1", "systemctl", "default")
+        """Boot a host, or start the units that a fault has signalled. A unit may wait for its peers; this does not."""
+        host = self.lab.hosts[node]
+        has_booted = await hosts.boot(host)
+        for mark in list(host.folder.glob(f"{faults.SIGNALLED}/*")):
+            if not has_booted:
+                await hosts.run_on(host, "timeout", "2", "systemctl", "start", mark.name)
+            mark.unlink(missing_ok=True)
 
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return a host's programs: the manager first, and PostgreSQL last."""
@@ -236,6 +244,22 @@ class StackCluster(ProbedServers):
             await work
         finally:
             self._recordings = None
+        self._note_unsupported()
+
+    def _note_unsupported(self) -> None:
+        """Add a difference for each host on which a script used something that the lab's stand-ins lack."""
+        added = [
+            LabDifference(
+                file=name,
+                yours=f"a script ran {end_of(log).decode().splitlines()[-1].split(' ', 2)[-1]}",
+                lab="the lab does not support that",
+            )
+            for name in self.facts["hosts"]
+            if (log := self.log_files(name).get(UNSUPPORTED))
+        ]
+        if added:
+            self.spec = replace(self.spec, differences=tuple(dict.fromkeys((*added, *self.spec.differences))))
+            write_spec(self.lab.folder, self.spec)
 
 
 class SwitchableStack(StackCluster):

@@ -147,4 +147,6 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
             "HAProxy's rise",
             (int(rise[1]) if rise else 2) * (int(inter[1]) / (1 if inter[2] else 1000) if inter else 2),
         )
+    for get in (one.settings().get for one in running(stack, "pgbouncer")[:1]):
+        yield "server_login_retry", number(get("pgbouncer.server_login_retry"), 15)
     yield "a margin of", MARGIN_S

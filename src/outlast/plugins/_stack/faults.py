@@ -7,11 +7,11 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast._secrets import redacted_value
+from outlast._secrets import redacted_value, secrets_in
 from outlast.errors import UnsuitableError
 from outlast.faults.operator_commands import Operation
 from outlast.faults.process.dcs import DcsSignal
-from outlast.faults.process.process_signal import ProcessSignal
+from outlast.faults.process.process_signal import ProcessSignal, process_name
 from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins._stack.services import STORES
 from outlast.sdk import (
@@ -27,6 +27,7 @@ from outlast.sdk import (
     number,
 )
 
+SIGNALLED: Final = "signalled"
 _UNSUPPORTED: Final = (
     *(
         "bit_flip",
@@ -67,6 +68,10 @@ class RunCommand(Operation):
         for key in ("run", "user"):
             if not isinstance(params[key], str) or not params[key]:
                 raise ConfigError(f"the parameter {key} must be text")
+        if secrets_in(params["run"]):
+            raise ConfigError(
+                "the command holds a secret, which reports would show", hint="put it in a script on the host"
+            )
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -109,7 +114,21 @@ class RunCommand(Operation):
         return Effect(done, "the command succeeded" if done else "the command did not succeed")
 
 
-class SharedHostDcsSignal(DcsSignal):
+class UnitSignal(ProcessSignal):
+    """Notes the unit that it signals. Healing starts only that one, and no other that the cluster has stopped."""
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Note the unit, and signal."""
+        for target in injection.targets:
+            name = process_name(cluster, target, str(injection.params["process"])).replace(
+                "postmaster", "postgres"
+            )
+            if unit := facts_of(cluster.spec)["hosts"][target]["units"].get(name):
+                await cluster.lab.hosts[target].put(f"{SIGNALLED}/{unit}", b"")
+        await super().act(cluster, injection)
+
+
+class SharedHostDcsSignal(DcsSignal, UnitSignal):
     """Signals only the DCS on a host that runs other programs too, and keeps its unit from restarting it."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -143,6 +162,8 @@ def adapted(kind: Fault) -> Fault:
         return SharedHostDcsSignal(
             kind.name, kind.about, kind.number, "dcs-member" if kind.on == "dcs-leader" else kind.on
         )
+    if type(kind) is ProcessSignal:
+        return UnitSignal(kind.name, kind.about, kind.number)
     if kind.name in _UNSUPPORTED:
         kind = copy.copy(kind)
         reason = "it does not support files that run as written; use it on a cluster file from outlast import"

@@ -30,7 +30,6 @@ _DAEMONS: Final = (
     "etcd",
     "zookeeper",
 )
-_DCS_CLIENTS: Final = {"consul": ("consul", "py-consul"), "zookeeper": ("kazoo", "kazoo")}
 _BIN_DIRECTORY: Final = re.compile(
     r"""(/usr/(?:lib/postgresql/|pgsql-)\d+/bin)|bin_?dir['"]?\s*[:=]\s*['"]?(/[\w./-]+)"""
 )
@@ -100,10 +99,6 @@ def require_programs(stack: Stack) -> None:
     }
     missing = sorted(name for name in needed if locate(name) is None)
     steps = [f"outlast install {_PACKAGES.get(name, name)}" for name in missing]
-    for store, (module, package) in _DCS_CLIENTS.items():
-        if store in needed and find_spec(module) is None:
-            missing.append(f"Patroni's client for {store}")
-            steps.append(f"pip install {package}")
     if missing:
         raise UnavailableError(f"this machine lacks {', '.join(missing)}; run: {'; '.join(steps)}")
 

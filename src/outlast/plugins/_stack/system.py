@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import platform
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address
 from pathlib import Path
@@ -18,6 +18,7 @@ from outlast.history._lab_differences import LabDifference
 from outlast.plugins._stack import entry, hosts, programs, roots
 from outlast.plugins._stack.cluster import StackCluster, SwitchableStack
 from outlast.plugins._stack.facts import logins, version_of
+from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
 from outlast.plugins._stack.model import HostFile, Stack
@@ -25,7 +26,18 @@ from outlast.plugins._stack.reader import describe, read_stack
 from outlast.plugins._stack.section import STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.sdk import ClusterSpec, Lab, Progress, System, UnavailableError, on_demand, publish
+from outlast.sdk import (
+    ClusterSpec,
+    FailureMode,
+    Lab,
+    ObservedSymptom,
+    Progress,
+    System,
+    UnavailableError,
+    UntestedItem,
+    on_demand,
+    publish,
+)
 from outlast.systems import credentials
 from outlast.workloads.config import CLIENT_HOST
 
@@ -110,6 +122,22 @@ class AsWrittenSystem(System[StackCluster]):
             decisive=False,
         )
         return replace(spec, differences=tuple(dict.fromkeys((*spec.differences, chosen))))
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
+        """Return the failures of an assessment."""
+        return tuple(StackFailures(spec).failures())
+
+    def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        """Return what an assessment leaves out."""
+        return tuple(StackFailures(spec).untested())
+
+    def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
+        """Say that no fix was looked for, which does not mean that there is none."""
+        return "Outlast tries no fixes on files that run as written. Edit them, and run the finding's drill again."
+
+    def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
+        """The simulation needs a translation."""
+        return "files that run as written cannot be simulated"
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Publish each PostgreSQL."""

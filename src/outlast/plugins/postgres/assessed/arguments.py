@@ -12,6 +12,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, read_document
 from outlast.config.loader import FORMATS, PRESETS, load_cluster
 from outlast.errors import ConfigError
+from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins.postgres.importers._other_files import find_files
 from outlast.plugins.postgres.importers._other_files import format_of as format_of
 
@@ -45,8 +46,8 @@ def attached_by(argument: str) -> AttachedSpec | None:
 
 
 def is_described(argument: str) -> bool:
-    """Return whether an argument is meant as a preset or a cluster file, even a faulty one. Refuses a drill."""
-    if argument in PRESETS or not os.path.exists(argument):
+    """Return whether an argument is meant as a preset, a cluster file or a directory of hosts. Refuses a drill."""
+    if argument in PRESETS or not os.path.exists(argument) or has_hosts(argument):
         return True
     document = _document(argument)
     if document is None:

@@ -1,0 +1,95 @@
+"""The failures that ``outlast assess`` tries on files that run as written."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+
+from outlast.plugins._stack.facts import dynamic_settings, is_on, number
+from outlast.plugins._stack.reader import read_stack
+from outlast.plugins._stack.section import facts_of
+from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, step
+from outlast.plugins.postgres.replication_mode import stated_mode
+from outlast.sdk import ClusterSpec, FailureMode, UntestedItem
+
+
+class StackFailures(FailureCatalog):
+    """Adds the failures of Patroni, of its DCS, and of the hosts of redundant proxies."""
+
+    def __init__(self, spec: ClusterSpec) -> None:
+        self._facts = facts_of(spec)
+        self.restarts_postgres = self._has_patroni = self._facts["manager"] == "patroni"
+        self._can_switch = self._has_patroni or self._facts["manager"] == "repmgr"
+        dynamic, mode = dynamic_settings(read_stack(self._facts["files"])), stated_mode(spec)
+        self._ttl_s, self._loop_s, self._retry_s = (
+            math.ceil(number(dynamic.get(key), default))
+            for key, default in (("ttl", 30), ("loop_wait", 10), ("retry_timeout", 10))
+        )
+        if self._has_patroni and mode.is_quorum:
+            mode = replace(mode, is_strict=is_on(dynamic.get("synchronous_mode_strict")))
+        super().__init__(spec, mode)
+
+    def tolerated_s(self) -> float:
+        """A primary that cannot reach the DCS for retry_timeout demotes itself."""
+        return self._retry_s if self._has_patroni else 0
+
+    def partition_heal(self) -> float | str:
+        """Patroni demotes a primary that is cut off before it promotes another."""
+        return "after_failover" if self._has_patroni else super().partition_heal()
+
+    def dangerous(self) -> Iterator[FailureMode]:
+        """Yield a Patroni that dies or hangs. Its unit may restart it, so a failover is not required."""
+        for fault, name, verb in (
+            ("process_kill", "manager-kill", "dies"),
+            ("process_pause", "manager-hang", "hangs"),
+        ):
+            if self._has_patroni:
+                away_s, title = (
+                    self._ttl_s + self._loop_s + BRIEF_S,
+                    f"Patroni {verb} on the primary while PostgreSQL keeps running",
+                )
+                yield self.failure(
+                    name,
+                    title,
+                    [step(fault, "primary", away_s, process="manager")],
+                    START_S + away_s + BRIEF_S,
+                    {},
+                    pinned=True,
+                )
+
+    def of_manager(self) -> Iterator[FailureMode]:
+        """Yield the loss of the DCS, and of each proxy's host if there are several."""
+        if self.spec.dcs:
+            down = step("dcs_kill", "dcs-majority", self._loop_s + self._retry_s + BRIEF_S)
+            yield self.survived("dcs-down", "The DCS loses its quorum", down, outage_s=4)
+        for host in self.spec.services if len(self.spec.services) > 1 else ():
+            off = step("host_power_off", host.name, self.failover_s + 3)
+            yield self.survived(f"{host.name}-power-off", f"{host.name} loses power", off)
+
+    def pitfalls(self) -> Iterator[FailureMode]:
+        """Yield none: they depend on parameters that only a translation knows."""
+        yield from ()
+
+    def failures(self) -> Iterator[FailureMode]:
+        """Leave out the switchover of a manager that has no command for it."""
+        return (one for one in super().failures() if self._can_switch or one.drill.name != "switchover")
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Add what sealed hosts cannot show."""
+        if not self._can_switch:
+            yield UntestedItem(
+                "A planned switchover", "write your runbook as a drill with the action command"
+            )
+        if len(self.spec.services) == 1:
+            yield UntestedItem(
+                f"The loss of {self.spec.services[0].name}", "no other host can take its place"
+            )
+        yield UntestedItem(
+            "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
+            "the lab's hosts allow everything",
+        )
+        yield UntestedItem(
+            "Known weaknesses of your settings, and fixes", "assess the cluster file from outlast import"
+        )
+        yield from super().untested()
