@@ -38,6 +38,7 @@ nav:
       - guides/existing-cluster.md
       - guides/kubernetes.md
       - guides/loose-files.md
+      - guides/collect.md
       - guides/import-and-export.md
       - guides/failure-rates.md
       - guides/soak.md

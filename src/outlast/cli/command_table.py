@@ -64,6 +64,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "doctor": ("tools.doctor", "Check that this machine can run labs, or diagnose a lab"),
         "examples": ("tools.example_files", "Copy the example clusters, drills, applications and CI jobs"),
         "validate": ("tools.validate", "Validate a cluster file or a drill file"),
+        "collect": ("tools._collect", "Copy a cluster's configuration from its hosts over SSH"),
         "import": ("tools.imports", "Create a cluster file from your existing configuration"),
         "install": ("tools.install", "Download PostgreSQL or another program"),
         "image": ("tools.images", "Build, list or remove the Docker images for labs"),

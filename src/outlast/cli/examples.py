@@ -72,6 +72,7 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
         "import patroni.yml haproxy.cfg --out cluster.yaml",
         "import docker-compose.yml --nodes 3 --set sync=on -v",
     ),
+    "collect": ("collect db1 db2 db3 --out prod", "collect admin@db1 admin@db2 --sudo --out prod --json"),
     "install": ("install postgresql 17", "install postgresql 16.4 --json"),
     "bench": ("bench bringup", "bench commands --json"),
     "clean": ("clean", "clean --runs --older-than 30d"),

@@ -1,0 +1,62 @@
+"""``outlast collect``: copies a cluster's configuration from its hosts."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+from typing import Final
+
+import click
+
+from outlast.cli.console import Reporter
+from outlast.cli.options import json_option
+from outlast.cli.output import asynchronous, print_json, say
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._stack.collect.output import collect_hosts
+
+
+@click.command()
+@click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
+@click.option(
+    "--out", required=True, type=click.Path(path_type=Path), metavar="DIR", help="The directory to create."
+)
+@click.option("--sudo", is_flag=True, help="Read the files through sudo, which must not ask for a password.")
+@click.option(
+    "--ssh-config",
+    type=click.Path(exists=True, dir_okay=False),
+    metavar="FILE",
+    help="Use this file instead of ~/.ssh/config.",
+)
+@json_option
+@asynchronous
+async def collect(
+    hosts: tuple[str, ...], out: Path, sudo: bool, ssh_config: str | None, as_json: bool
+) -> None:
+    """Copy a cluster's configuration, units and scripts over SSH, for a lab to run. Nothing changes on the hosts.
+
+    HOST is a name, USER@NAME or ssh://USER@NAME:PORT. Data and private keys are not copied, and passwords are replaced.
+    """
+    options = ["-oConnectTimeout=15", *(["-F", ssh_config] if ssh_config else [])]
+    with Reporter("collect") as progress:
+        progress(f"reading {', '.join(hosts)}")
+        found, notes = await collect_hosts(
+            [MachineAccess(host, sudo=sudo, ssh_options=options) for host in hosts], out
+        )
+    if as_json:
+        print_json(
+            {
+                "directory": str(out),
+                "hosts": {host.name: [*sorted(host.files)] for host in found},
+                "notes": [*notes],
+            }
+        )
+        return
+    for host in found:
+        say(f"{host.name}: {len(host.files)} files{' (primary)' if 'primary' in host.facts else ''}")
+    for note in notes:
+        say(f"note: {note}")
+    say(f"wrote {out}; recognised passwords were replaced, but read the files before you share them")
+    say(f"test it with: outlast drill primary-power-off --system {shlex.quote(str(out))}")
+
+
+COMMANDS: Final = (collect,)

@@ -1,0 +1,1 @@
+"""Copies the configuration of running hosts over SSH into a directory of hosts."""

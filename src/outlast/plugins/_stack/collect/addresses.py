@@ -1,0 +1,75 @@
+"""Writes the ``hosts`` file of collected hosts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.plugins._stack.collect import remote
+from outlast.plugins._stack.collect.host import NAME, CollectedHost, uncommented
+
+LOOKUPS_MAX: Final = 100
+_ADDRESS: Final = r"\d{1,3}(?:\.\d{1,3}){3}"
+_VIRTUAL: Final = re.compile(
+    r"(?im)virtual_ipaddress\w*\s*\{[^}]*|^[ \t]*(?:delegate_ip|vip(?:_ip)?|ip(?=:))[ \t]*[=:].*|\bip a\w* add \S+"
+)
+_HOST_NAME: Final = re.compile(
+    r"(?i)(?:(?:host(?:name|s)?\d*|delegate_ip)[ \t]*[=:][ \t'\"]*|://|\w@| -h )([a-z][\w.-]*)|\b([a-z][\w.-]*):\d\d"
+)
+
+
+async def hosts_file(hosts: Sequence[CollectedHost]) -> str:
+    """Return the hosts' own addresses and the names that their files use. Raises HostError."""
+    text = "\n".join(uncommented(text) for host in hosts for text in host.files.values())
+    used = set(re.findall(NAME, text))
+    names = await _names(hosts, text)
+    used |= {address for name, address in names.items() if name in used}
+    virtual = {names.get(word, word) for word in re.findall(NAME, " ".join(_VIRTUAL.findall(text)))}
+    aliases: dict[str, list[str]] = {}
+    for name, address in names.items():
+        if address in used and all(name != host.name for host in hosts):
+            aliases.setdefault(address, []).append(name)
+    lines = ["# The first host starts as the primary. To place the workload, add a line: ADDRESS client"]
+    for host in hosts:
+        found = re.findall(
+            rf"(?m)^\d+: ({NAME})\S*\s+inet ({_ADDRESS})/(\d+)", host.facts.get("addresses", "")
+        )
+        own = [one for one in found if one[1] not in virtual and one[0] != "lo"]
+        if not own:
+            raise HostError(
+                f"{host.name} has no IPv4 address of its own", hint="check the output of: ip -4 addr"
+            )
+        own.sort(key=lambda one: (one[1] != names.get(host.name), one[1] not in used))
+        for number, (device, address, prefix) in enumerate(
+            [own[0], *(one for one in own[1:] if one[1] in used)]
+        ):
+            known = ([] if number else [host.name]) + aliases.pop(address, []) or [
+                f"{host.name}-address{number + 1}"
+            ]
+            owner = f" host={host.name}" if number else ""
+            lines.append(f"{address} {' '.join(known)}  # dev={device} prefix={prefix}{owner}")
+    for number, address in enumerate(sorted(one for one in virtual if re.fullmatch(_ADDRESS, one)), start=1):
+        aliases.setdefault(address, [f"virtual-{number}"])
+    return "\n".join([*lines, *(f"{address} {' '.join(known)}" for address, known in aliases.items()), ""])
+
+
+async def _names(hosts: Sequence[CollectedHost], text: str) -> dict[str, str]:
+    """Return addresses by name, as the hosts see them. This machine resolves nothing."""
+    names = _listed("\n".join(host.facts.get("hosts", "") for host in hosts))
+    own = {host.name for host in hosts}
+    wanted = own | {word for word in re.findall(NAME, text) if word.partition(".")[0] in own}
+    wanted |= {first or second for first, second in _HOST_NAME.findall(text)}
+    for host in hosts[:2]:  # a host may resolve its own name to loopback
+        found = await remote.ask(host.access, remote.RESOLVE, sorted(wanted - names.keys())[:LOOKUPS_MAX])
+        names = _listed(found["fact"].get("hosts", "")) | names
+    return names
+
+
+def _listed(text: str) -> dict[str, str]:
+    names: dict[str, str] = {}
+    for address, rest in re.findall(rf"(?m)^[ \t]*(?!127\.)({_ADDRESS})[ \t]([^#\n]*)", text):
+        for name in re.findall(NAME, rest):
+            names.setdefault(name, address)
+    return names

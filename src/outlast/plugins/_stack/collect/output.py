@@ -1,0 +1,75 @@
+"""Collects hosts into a directory, which is either complete or absent. The real secrets never reach the disk."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from outlast.errors import ConfigError, OutlastError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._stack.collect.addresses import hosts_file
+from outlast.plugins._stack.collect.host import CollectedHost
+from outlast.plugins._stack.collect.passwords import Passwords
+from outlast.plugins._stack.collect.remote import encoded
+from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.model import LIVE_SETTINGS
+
+
+async def collect_hosts(
+    accesses: Sequence[MachineAccess], out: Path
+) -> tuple[list[CollectedHost], list[str]]:
+    """Write the directory, and return the hosts and what the user should check. Raises ConfigError or HostError."""
+    if os.path.lexists(out):
+        raise ConfigError(f"{out} already exists", hint="name a new directory with --out")
+    try:
+        with tempfile.TemporaryDirectory(prefix=".collect-", dir=out.parent) as temporary:
+            hosts, staging = await _read(accesses), Path(temporary, "out")
+            staging.mkdir(mode=0o700)
+            notes = await _write(hosts, staging)
+            read_directory(str(staging))
+            staging.rename(out)
+    except OSError as error:
+        raise ConfigError(f"cannot write {out}: {error.strerror}") from None
+    return hosts, ["".join(filter(str.isprintable, note)) for note in notes]
+
+
+async def _read(accesses: Sequence[MachineAccess]) -> list[CollectedHost]:
+    hosts = [CollectedHost(access) for access in accesses]
+    try:
+        async with asyncio.TaskGroup() as group:
+            for host in hosts:
+                group.create_task(host.read())
+    except ExceptionGroup as errors:
+        raise next((one for one in errors.exceptions if isinstance(one, OutlastError)), errors) from None
+    seen: dict[str, CollectedHost] = {}
+    for host in hosts:
+        if (other := seen.setdefault(host.name, host)) is not host:
+            raise ConfigError(f"{other.access.via} and {host.access.via} are both named {host.name}")
+    # A repmgr witness is a primary too, but no standby streams from it.
+    return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts))
+
+
+async def _write(hosts: Sequence[CollectedHost], top: Path) -> list[str]:
+    live = next((text for host in hosts if (text := host.facts.get("live", "").strip())), "")
+    passwords = Passwords([(LIVE_SETTINGS, live), *(file for host in hosts for file in host.files.items())])
+    for host in hosts:
+        host.files = {path: passwords.replaced(path, text) for path, text in host.files.items()}
+        for path, text in host.files.items():
+            target = top / host.name / path.lstrip("/")
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.touch(0o700 if path in host.executables else 0o600)
+            target.write_bytes(encoded(text))
+    if live:
+        (top / LIVE_SETTINGS).write_bytes(encoded(passwords.replaced(LIVE_SETTINGS, live) + "\n"))
+    versions = [
+        f"{host.name} {name}: {text.strip()}\n" for host in hosts for name, text in host.versions.items()
+    ]
+    (top / "versions.txt").write_bytes(encoded("".join(versions)))
+    (top / "hosts").write_text(await hosts_file(hosts))
+    notes = [f"{host.name}: {note}" for host in hosts for note in host.notes] + sorted(passwords.notes)
+    if "primary" not in hosts[0].facts:
+        notes.append("no running primary was found: list it first in the hosts file")
+    return notes

@@ -1,0 +1,104 @@
+"""The collecting scripts, run by a real shell in a read-only root that has no network."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from outlast.errors import ConfigError, HostError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._stack.collect.output import collect_hosts
+
+pytestmark = pytest.mark.lab
+
+ENTER = """set -e; PATH=/usr/local/bin:/usr/bin:/usr/sbin; hostname "${0##*/}"; mount --bind -o ro "$0" "$0"
+mount --rbind /usr "$0/usr"; mount --bind "$0/local" "$0/usr/local"; mount --bind /dev/null "$0/dev/null"
+exec chroot "$0" "$@"
+"""
+COPIED = {
+    "etc/systemd/system/ha.service": "[Service]\nExecStart=/opt/venv/bin/patroni /srv/ha.yml\n",
+    "etc/systemd/system/ha.service.d/a.conf": "[Service]\nEnvironmentFile=-/srv/variables\n",
+    "srv/variables": "PEER=db2-sync\nENTRY=db-vip\n",
+    "srv/ha.yml": "postgresql: {data_dir: /srv/data, password: top-secret, callbacks: {on_start: /opt/hook}}\n",
+    "opt/hook": "#!/bin/sh\ncat /etc/shadow /srv/orders.csv /../../opt/next.sh\nlogin top-secret\n",
+    "opt/next.sh": "echo next\n",
+    "etc/keepalived/keepalived.conf": "virtual_ipaddress {\n 192.0.2.100/24\n}\n",
+    "etc/keepalived/$(a) 'b.conf": "an odd name\n",
+    "dev/watchdog": "",
+}
+OTHERS = {
+    "etc/systemd/system/mail.service": "[Service]\nExecStart=/usr/bin/mail\n",
+    "etc/keepalived/identity": "x\n-----BEGIN EC PRIVATE KEY-----\n",
+    "etc/shadow": "root:x\n",
+    "etc/hosts": "192.0.2.100 db-vip\n198.51.100.2 db2-sync\n192.0.2.2 db2\n192.0.2.9 mail\n",
+    "srv/orders.csv": "1,2\n",
+    "srv/data/PG_VERSION": "16\n",
+    "srv/data/postgresql.conf": "port = 5432\n",
+    "srv/data/patroni.dynamic.json": '{"ttl": 45}',
+    "opt/venv/bin/patroni": "#!/bin/sh\necho patroni 4.0.1\n",
+    "local/bin/systemctl": '#!/bin/sh\n[ "$2" = ha.service ] && echo enabled\n',
+    "dev/null": "",
+    "usr/empty": "",
+}
+
+
+def host(top: Path, number: int, process: str = "") -> MachineAccess:
+    root = top / f"db{number}"
+    addresses = ("a inet 192.0.2.100/24", f"a inet 192.0.2.{number}/25", f"b inet 198.51.100.{number}/24")
+    printed = {"ip": "\n".join(f"2: {one}" for one in addresses), "ps": process}
+    programs = {f"local/bin/{name}": f"#!/bin/sh\necho '{text}'\n" for name, text in printed.items()}
+    for path, text in (COPIED | OTHERS | programs).items():
+        (root / path).parent.mkdir(parents=True, exist_ok=True)
+        (root / path).touch(0o755 if text.startswith("#!") else 0o644)
+        (root / path).write_text(text)
+    for name in ("bin", "lib", "lib64"):
+        (root / name).symlink_to(f"usr/{name}")
+    return MachineAccess(["unshare", "-rmun", "sh", "-c", ENTER, str(root)])
+
+
+async def test_only_the_configuration_is_copied_and_the_primary_comes_first(tmp_path: Path) -> None:
+    out = tmp_path / "out"
+    _, notes = await collect_hosts([host(tmp_path, 1), host(tmp_path, 2, "postgres: walwriter")], out)
+    files = {
+        str(one.relative_to(out / "db1")): one.read_text() for one in out.glob("db1/**/*") if one.is_file()
+    }
+    assert files.pop("etc/systemd/system-preset/50-collected.preset") == "enable ha.service\n"
+    new = files["opt/hook"].split()[-1]
+    assert new != "top-secret"
+    assert files == {path: text.replace("top-secret", new) for path, text in COPIED.items()}
+    assert (out / "hosts").read_text().splitlines()[1:] == [
+        "192.0.2.2 db2  # dev=a prefix=25",
+        "198.51.100.2 db2-sync  # dev=b prefix=24 host=db2",
+        "192.0.2.1 db1  # dev=a prefix=25",
+        "192.0.2.100 db-vip",
+    ]
+    assert (out / "patroni-live.yml").read_text() == '{"ttl": 45}\n'
+    assert "db1 patroni: patroni 4.0.1" in (out / "versions.txt").read_text()
+    assert "db1: left out /etc/keepalived/identity: it holds a private key" in notes
+
+
+@pytest.mark.parametrize(
+    ("script", "message"),
+    [
+        ("echo refused >&2; exit 255", ": refused"),
+        ("echo welcome", "did not finish"),
+        ("yes", "more than 64 MiB"),
+        (
+            r"""read -r a; printf '\0%s fact name\0a/b\0%s end \0' "${a#*=}" "${a#*=}" """,
+            "unusable host name",
+        ),
+    ],
+)
+async def test_a_failing_host_leaves_nothing_behind(script: str, message: str, tmp_path: Path) -> None:
+    with pytest.raises(HostError, match=message):
+        await collect_hosts([host(tmp_path, 1), MachineAccess(["sh", "-c", script])], tmp_path / "out")
+    assert [path.name for path in tmp_path.iterdir()] == ["db1"]
+
+
+async def test_an_existing_directory_and_a_repeated_host_are_refused(tmp_path: Path) -> None:
+    access = host(tmp_path, 1)
+    with pytest.raises(ConfigError, match="already exists"):
+        await collect_hosts([access], tmp_path)
+    with pytest.raises(ConfigError, match="both named db1"):
+        await collect_hosts([access, access], tmp_path / "out")
