@@ -9,11 +9,11 @@ import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.hosts.state import cache_folder
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.programs import layers, locate
 
 _OCTET: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)")
@@ -157,9 +157,10 @@ def _programs(command: str) -> Iterator[str]:
 
 
 def _exists(host: StackHost, program: str) -> bool:
-    if _SUPPLIED.fullmatch(PurePosixPath(program).name):
+    parent, _, name = program.rpartition("/")
+    if _SUPPLIED.fullmatch(name) or ((not parent or parent.endswith("bin")) and locate(name)):
         return True
-    roots = [Path("/"), *cache_folder().glob("programs/*")]
+    roots = [layer.parent for layer in layers()]
     for directory in ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"):
         written = os.path.normpath(PurePosixPath(directory, program))
         path = re.sub(r"^/(s?bin|lib)/", r"/usr/\1/", written)
