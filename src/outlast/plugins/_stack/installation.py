@@ -144,6 +144,8 @@ class Installation:
             ).rowcount:
                 await connection.execute(sql.SQL("CREATE DATABASE {}").format(database))
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
+            # Otherwise the first base backup waits for a spread checkpoint of the new database, for 90 s.
+            await connection.execute("CHECKPOINT")
 
     async def _no_primary(self) -> str:
         cluster, first = self._cluster, self._nodes[0]
