@@ -37,6 +37,7 @@ nav:
       - guides/driver-settings.md
       - guides/existing-cluster.md
       - guides/kubernetes.md
+      - guides/your-files.md
       - guides/loose-files.md
       - guides/collect.md
       - guides/import-and-export.md

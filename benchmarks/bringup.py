@@ -15,6 +15,8 @@ from pathlib import Path
 
 from benchmarks.bare_cluster import bare_cluster
 from benchmarks.case import Case
+import os
+from outlast.systems.registry import system
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster
@@ -49,7 +51,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
         found.append(Case(name, mine, "s", statistics.median(turn.up_s for turn in peers), PEER))
     whole = [our_turn("patroni", "on").up_s for _ in range(rounds)]
     found.append(Case("patroni-3, one standby synchronous", statistics.median(whole), "s"))
-    return [*found, *_streaming(rounds), *_from_debian(rounds)]
+    return [*found, *_streaming(rounds), *_from_debian(rounds), *_as_written(rounds)]
 
 
 def _streaming(rounds: int) -> list[Case]:
@@ -85,6 +87,26 @@ def _from_debian(rounds: int) -> list[Case]:
             peers = [peer_turn(Path(folder) / str(number), 3, install).up_s for number in range(rounds)]
         measured.append(Case(f"{preset}-3", statistics.median(ours), "s", statistics.median(peers), PEER))
     return measured
+
+
+def _as_written(rounds: int) -> list[Case]:
+    """Return the time until the example of sealed hosts takes writes at its virtual address, and the machine's CPU."""
+    spec = load_cluster(Path(__file__).parents[1] / "examples/patroni-keepalived")
+    if system(spec.system).unavailable_reason(spec):
+        return []
+
+    def busy_s() -> float:
+        user, nice, kernel = map(int, Path("/proc/stat").read_text().split()[1:4])
+        return (user + nice + kernel) / os.sysconf("SC_CLK_TCK")
+
+    async def turn() -> tuple[float, float]:
+        before_s = busy_s()
+        async with lifecycle.temporary(spec, "bench", lambda _words: None, keep=False) as up:
+            return up.ready_s, busy_s() - before_s
+
+    up_s, cpu_s = map(statistics.median, zip(*(asyncio.run(turn()) for _ in range(rounds)), strict=True))
+    peer_s = statistics.median(our_turn("patroni").up_s for _ in range(rounds))
+    return [Case(spec.name, up_s, "s", peer_s, "the patroni preset"), Case(f"{spec.name}, CPU", cpu_s, "s")]
 
 
 def turns(preset: str, rounds: int) -> tuple[list[Turn], list[Turn]]:

@@ -9,7 +9,7 @@ set -u
 
 PACKAGES="
 postgresql-MAJOR postgresql-MAJOR-auto-failover pg-auto-failover-cli postgresql-MAJOR-repmgr
-pgpool2 haproxy pgbouncer pgbackrest keepalived iproute2
+pgpool2 haproxy pgbouncer pgbackrest keepalived iproute2 iputils-arping iputils-ping
 etcd-server etcd-client redis-server redis-sentinel
 prometheus prometheus-alertmanager prometheus-postgres-exporter
 openssh-server openssh-client nftables patroni python3-etcd

@@ -67,7 +67,12 @@ def load_clusters(
 
     The arguments are those of load_cluster. Raises ConfigError.
     """
-    document = _find(source, "preset", PRESETS)
+    return _clusters(_find(source, "preset", PRESETS), source, overrides, needs)
+
+
+def _clusters(
+    document: Document, source: str | FilePath, overrides: Sequence[str], needs: ClusterNeeds | None
+) -> tuple[ClusterSpec, ...]:
     if (marker := _format_of(document)) is None:
         return (_cluster(_named(document, source), overrides, needs),)
     described = FORMATS[marker](document)

@@ -53,6 +53,7 @@ class AssessOptions(RunOptions):
     format_: str | None = None
     executor: str = LOCAL
     jobs: int | None = None
+    as_written: bool = False
 
 
 @click.command()
@@ -82,6 +83,11 @@ class AssessOptions(RunOptions):
         "--no-simulate",
         is_flag=True,
         help="Skip the simulation; test only the standard failures and known weaknesses.",
+    ),
+    click.option(
+        "--as-written",
+        is_flag=True,
+        help="Run the files unchanged on sealed hosts instead of translating them.",
     ),
     click.option(
         "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to this HTML file."
@@ -131,6 +137,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         nodes=options.nodes,
         cluster=options.cluster,
         format_=options.format_,
+        as_written=options.as_written,
     )
     request = AssessmentRequest(
         spec=subject.spec,
@@ -193,8 +200,8 @@ def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
         ("--cluster", options.cluster),
         ("--format", options.format_),
     )
-    simulation = ["--no-simulate"] if options.no_simulate else []
-    return redacted_command(["outlast", "assess", *sources, *stated, *simulation, *options.words()])
+    flags = ["--no-simulate"] * options.no_simulate + ["--as-written"] * options.as_written
+    return redacted_command(["outlast", "assess", *sources, *stated, *flags, *options.words()])
 
 
 COMMANDS: Final = (assess,)

@@ -89,7 +89,8 @@ class UpOptions:
 def up(what: str, options: UpOptions) -> None:
     """Start a cluster in a new lab: a private network of hosts on this machine.
 
-    Pass a preset (see 'outlast ls presets') or a cluster file. The lab runs until you remove it with 'outlast down'.
+    Pass a preset (see 'outlast ls presets'), a cluster file, or a directory of your own files. The lab runs
+    until you remove it with 'outlast down'.
     """
     source = options.config or what
     overrides = [

@@ -28,7 +28,7 @@ async def install(program: str, version: str | None, as_json: bool) -> None:
 
     The other programs are for clusters that run your own files, and take no VERSION. consul comes from conda-forge.
     These come from the machine's apt sources: arping, curl, haproxy, iproute2, keepalived, openssh, pgbackrest,
-    pgbouncer, pgpool, psmisc, repmgr, rsync, vip-manager and zookeeper.
+    pgbouncer, pgpool, ping, psmisc, repmgr, rsync, vip-manager and zookeeper.
     """
     if program in PACKAGES:
         if version is not None:

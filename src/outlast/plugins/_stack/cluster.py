@@ -18,8 +18,7 @@ from outlast.history._server_names import note_servers
 from outlast.history.cluster_logs import LOG_RULES
 from outlast.plugins._stack import faults, hosts
 from outlast.plugins._stack.facts import MANAGERS
-from outlast.plugins._stack.guest.commands import UNSUPPORTED
-from outlast.plugins._stack.guest.journal import FAILED
+from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
 from outlast.plugins._stack.section import ROUTE, facts_of
 from outlast.plugins.postgres.servers import views
 from outlast.plugins.postgres.servers._any_encoding import open_connection

@@ -14,11 +14,11 @@ from outlast._secrets import redacted_log
 from outlast.clusters.early_exit import excerpt
 from outlast.plugins._stack import hosts
 from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.facts import dynamic_settings, number
+from outlast.plugins._stack.facts import dynamic_settings, is_on, number
 from outlast.plugins._stack.guest.init import INSTALLED
 from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, log_name
 from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
-from outlast.plugins._stack.services import services_of
+from outlast.plugins._stack.services import running, services_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.run.node_logs import end_of
 from outlast.sdk import ClusterError, Program, Progress, StalledError, wait_for
@@ -74,7 +74,7 @@ class Installation:
         self._progress("waiting for the standbys to join")
         await _together(self._start(host, "pgpool") for host in everyone)
         await self._wait(self._unhealthy, "the cluster to become healthy", self._nodes)
-        await _together(map(self._start, everyone))
+        await self._start_pgpool()
         self._progress(
             f"clients connect to {cluster.facts['entry']} as {cluster.spec.user} (see the setting stack.entry)"
         )
@@ -96,6 +96,25 @@ class Installation:
                 if one.program not in _SERVERS and waiting & set(one.unit.related("After", "Requires"))
             }
         await hosts.run_on(self._lab.hosts[host.name], "systemctl", "default", *waiting, timeout_s=STEP_S)
+
+    async def _start_pgpool(self) -> None:
+        """Start one after another, as its manual asks. Its watchdog notices no failure until its life check runs."""
+        for pgpool in (services := running(self._stack, "pgpool")):
+            await self._start(pgpool.host)
+            await asyncio.sleep(len(services) > 1)
+        watchdogs = [one for one in services if is_on(one.settings().get("use_watchdog"))]
+        if watchdogs and watchdogs[0].settings().get("wd_lifecheck_method") != "external":
+
+            async def unwatched() -> str:
+                return ", ".join(
+                    one.host.name
+                    for one in watchdogs
+                    if "lifecheck started" not in self._log(one.host, "pgpool")
+                )
+
+            self._progress("waiting for Pgpool-II's life check, which starts after ten times wd_interval")
+            more_s = 20 * number(watchdogs[0].settings().get("wd_interval"), 10)
+            await self._wait(unwatched, "Pgpool-II's life check", self._stack.hosts, more_s)
 
     async def _command(self, host: StackHost, file: str, *argv: str, stdin: bytes = b"") -> None:
         try:
@@ -194,7 +213,7 @@ class Installation:
         )
         return " ".join(done.stderr.split()) or "psql failed" if done.code else ""
 
-    async def _wait(self, unmet: Unmet, what: str, suspects: Iterable[StackHost]) -> None:
+    async def _wait(self, unmet: Unmet, what: str, suspects: Iterable[StackHost], more_s: float = 0) -> None:
         async def slowly() -> str:
             if missing := await unmet():
                 await asyncio.sleep(POLL_S)
@@ -202,7 +221,9 @@ class Installation:
 
         try:
             await wait_for(
-                slowly, STEP_S / 2 + 3 * number(dynamic_settings(self._stack).get("loop_wait"), 10), what
+                slowly,
+                more_s + STEP_S / 2 + 3 * number(dynamic_settings(self._stack).get("loop_wait"), 10),
+                what,
             )
         except StalledError as error:
             raise ClusterError(error.message + self._errors(suspects)) from error

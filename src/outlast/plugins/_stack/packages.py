@@ -17,6 +17,7 @@ from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S, _download
 
 PACKAGES: Final = {
     "arping": ("iputils-arping",),
+    "ping": ("iputils-ping",),
     "consul": (),
     "curl": ("curl",),
     "haproxy": ("haproxy",),

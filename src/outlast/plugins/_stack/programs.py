@@ -94,9 +94,14 @@ def require_programs(stack: Stack) -> None:
         *(one.program for one in running(stack, *_DAEMONS) if "".join(one.argv[:1]) not in one.host.files),
     }
     needed |= {
-        *re.findall(r"\b(arping|killall|rsync) -", text),
+        *re.findall(r"\b(arping|ping|killall|rsync) -", text),
         *(["sshd"] if re.search(r"\b(ssh|scp) ", text) else []),
     }
+    needed |= (
+        {"ping", "arping"}
+        if any(one.settings().get("delegate_ip") for one in running(stack, "pgpool"))
+        else set()
+    )
     missing = sorted(name for name in needed if locate(name) is None)
     steps = [f"outlast install {_PACKAGES.get(name, name)}" for name in missing]
     if missing:

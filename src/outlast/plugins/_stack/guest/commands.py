@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Final, NoReturn
 
 from outlast.plugins._stack.guest import processes
-from outlast.plugins._stack.guest.journal import log
+from outlast.plugins._stack.guest.journal import UNSUPPORTED, log
 from outlast.plugins._stack.guest.manager import ServiceManager
 from outlast.plugins._stack.guest.processes import Launch
 
@@ -27,8 +27,6 @@ NAMES: Final = (
     "shutdown",
     "modprobe",
 )
-UNSUPPORTED: Final = "unsupported"
-"""The log of commands that work in production and not here."""
 _OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
 
 

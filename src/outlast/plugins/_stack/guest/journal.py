@@ -15,6 +15,9 @@ from typing import Final
 FOLLOW_S: Final = 0.25
 FAILED: Final = "failed-units"
 """The log that gets the name of each unit's log when the unit has failed for good."""
+UNSUPPORTED: Final = "unsupported"
+"""The log of commands that may work in production and do not here."""
+_NOT_FOUND: Final = re.compile(r"(\S+: command not found|(?<=\d: )\S+: not found)$")
 _NAMES: Final = {
     **{name: name for name in ("pgbouncer", "pgpool", "haproxy", "keepalived", "etcd", "patroni")},
     "repmgr": "repmgrd",
@@ -32,6 +35,8 @@ def log(name: str, text: str) -> None:
     """Add lines to a log."""
     for line in filter(None, text.splitlines()):
         os.write(1, f"{name}\t{line[:2000]}\n".encode(errors="replace"))
+        if name != UNSUPPORTED and (missing := _NOT_FOUND.search(line[-200:])):
+            log(UNSUPPORTED, missing[0])
 
 
 @cache

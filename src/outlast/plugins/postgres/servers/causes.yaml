@@ -118,6 +118,19 @@ rules:
     permanent: true
     permanent_after_s: 3
 
+  - id: returned-as-primary
+    explains: [node-behind]
+    cause: '{node} started as a primary again after the failover, and nothing made it a standby.'
+    when:
+      - {log: systemd, node: subject, at: until-end, match: 'postgresql\S*\.service is active'}
+      - {log: postgresql, node: subject, at: until-end, match: 'database system is ready to accept connections'}
+    unless:
+      - {log: postgresql, node: subject, at: until-end, match: 'entering standby mode'}
+    remedy:
+      - text: Do not start PostgreSQL at boot. Rewind or rebuild a former primary before you start it.
+        risk: A reboot then needs an operator. A rewind discards commits that exist only on that node, so copy its data first.
+    permanent: true
+
   - id: shutdown-waits-for-archiver
     explains: [outage, no-failover, node-behind]
     cause: The shutdown of {node} waited for archive_command, which hung or kept failing.

@@ -1,0 +1,100 @@
+"""A directory of hosts is described as it is written, and what cannot be honoured is refused."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from program import outlast_in_process
+from sound_files import write
+
+from outlast.config import load_cluster
+from outlast.history._lab_differences import described
+from outlast.plugins._stack.guest.seal import breaches
+from outlast.plugins._stack.guest.units import command, load_unit
+from outlast.plugins._stack.section import facts_of
+from outlast.systems.registry import system
+
+EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+STACKS = Path(__file__).parents[2] / "support/stacks"
+
+
+@pytest.fixture
+def prod(tmp_path):
+    return shutil.copytree(EXAMPLE, tmp_path / "prod")
+
+
+@pytest.mark.parametrize(
+    ("directory", "manager", "entry", "version"),
+    [
+        (EXAMPLE, "patroni", "host=db-vip port=5000", 16),
+        (STACKS / "repmgr-ssh", "repmgr", "host=pool port=6432", 15),
+        (STACKS / "pgpool-ssh", "pgpool", "host=db-vip port=9999", 15),
+    ],
+)
+def test_the_manager_and_the_entry_point_are_inferred(directory, manager, entry, version):
+    spec = load_cluster(directory)
+    assert (facts_of(spec)["manager"], facts_of(spec)["entry"], spec.version, spec.user) == (
+        manager,
+        entry,
+        version,
+        "app",
+    )
+
+
+def test_a_host_can_be_a_node_and_a_member_of_the_dcs():
+    spec = load_cluster(EXAMPLE)
+    assert [one.name for one in spec.members()] == [one.name for one in spec.dcs] == ["db1", "db2", "db3"]
+    assert {"dcs-down", "manager-kill", "switchover"} < {
+        one.drill.name for one in system(spec.system).failures(spec)
+    }
+
+
+@pytest.mark.parametrize(
+    "setting", ["sync=on", "profile=fast", "nodes=5", "stack.outage_s=1", "stack.entry=host=elsewhere"]
+)
+def test_a_setting_that_the_files_decide_is_refused(setting):
+    done = outlast_in_process("validate", str(EXAMPLE), "--set", setting)
+    assert done.code == 64 and setting.partition("=")[0] in done.err
+
+
+@pytest.mark.parametrize(
+    "line", ["db4", "192.0.2.300 db4", "192.0.2.14 db1", "192.0.2.14 ../db4", "192.0.2.14 x # host=y"]
+)
+def test_a_bad_line_of_the_hosts_file_is_named(prod, line):
+    (prod / "hosts").write_text((prod / "hosts").read_text() + line)
+    done = outlast_in_process("validate", str(prod))
+    assert done.code == 64 and "hosts:8" in done.err
+
+
+def test_a_link_out_of_the_directory_and_an_ignored_directive_are_decisive(prod, tmp_path):
+    (prod / "db1/etc/outside").symlink_to(tmp_path)
+    write(
+        prod,
+        {"db2/etc/systemd/system/patroni.service.d/a.conf": "[Service]\nLimitNOFILE=9999\nWatchdogSec=5\n"},
+    )
+    found = [line.removeprefix(f"{prod}/") for line in described(load_cluster(prod).differences)]
+    assert "db1/etc/outside: this link points out of the directory: the lab does not follow it" in found
+    assert [line.split(": ")[:2] for line in found if "a.conf" in line] == [
+        ["db2/etc/systemd/system/patroni.service.d/a.conf:3", "WatchdogSec"]
+    ]
+
+
+def test_a_unit_is_read_with_its_template_drop_ins_and_variables():
+    files = {
+        "/usr/lib/systemd/system/a@.service": "ExecStart=/old\nEnvironmentFile=-/etc/%p\nRestartSec=1min 5s\n",
+        "/etc/systemd/system/a@b.service.d/own.conf": "ExecStart=\nExecStart=-/new %i \\\n# note\n $MORE ${MORE} $$x\n",
+        "/etc/a": 'MORE="-c d"\n',
+    }
+    unit = load_unit("a@b", files, files.get, "db1")
+    (line,) = unit.all("ExecStart")
+    assert command(line, unit.environment(files.get)) == ("-", ["/new", "b", "-c", "d", "-c d", "$x"])
+    assert unit.seconds("RestartSec", default=0) == 65
+
+
+def test_the_proof_of_the_seal_fails_outside_it(tmp_path):
+    found = breaches(tmp_path, str(Path("/proc/self/ns/net").readlink()))
+    assert {
+        "it sees the machine's files",
+        "it shares the machine's network",
+        "it sees the machine's processes",
+    } <= set(found)
