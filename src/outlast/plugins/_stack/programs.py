@@ -146,7 +146,11 @@ def supply_programs(host: StackHost, postgres: PostgresInstall) -> dict[str, Pat
         for directory in (postgres.bin_dir, *(layer / relative for layer in layers()))
         for path in directory.glob("*")
     }
-    for directory in {"/usr/bin", *("".join(groups).rstrip("/") for groups in _BIN_DIRECTORY.findall(text))}:
+    for directory in {
+        "/usr/bin",
+        "/usr/local/bin",
+        *("".join(groups).rstrip("/") for groups in _BIN_DIRECTORY.findall(text)),
+    }:
         links |= {f"{directory}/{name}": postgres.bin_dir / name for name in tools}
     launchers = {"patroni": _PATRONI, "patronictl": "from patroni.ctl import ctl\nctl()\n"}
     usual = [

@@ -93,7 +93,8 @@ async def _answer(manager: ServiceManager, connection: socket.socket) -> None:
 def _serve_watchdog() -> None:
     """Serve the pipe that stands for the device: ``Ctimeout=N`` sets it, ``V`` disarms it, and all else feeds it."""
     loop, pipe = asyncio.get_running_loop(), os.open(_WATCHDOG, os.O_RDWR)
-    timeout_s, timer = 60.0, None
+    timeout_s = 60.0
+    timer: asyncio.TimerHandle | None = None
 
     def expire() -> None:
         journal.log("watchdog", f"no keepalive for {timeout_s:g} s: resetting the host")
