@@ -75,6 +75,7 @@ def place_proxies(site: LooseSite) -> None:
         _pooler_hosts(site) or floating,
         lambda file: hosts_in(file.settings.get("pgbouncer.listen_addr")),
     )
+    _supply_auth_files(site)
     _place_pgpool(site, floating)
     for _, host, file, _ in site.started:
         if file.kind in ("keepalived", "vip-manager", "pgpool") and (devices := file.find(_DEVICE)):
@@ -190,6 +191,17 @@ def _pooler_hosts(site: LooseSite) -> list[StackHost]:
         if not targets and not file.find("^%include"):
             return _hosts_of(site, "haproxy") if bound & set(file.find(r"\bport\s*=\s*(\d+)")) else site.nodes
     return []
+
+
+def _supply_auth_files(site: LooseSite) -> None:
+    """A file without any login settings was stripped of them: PgBouncer would admit nobody."""
+    if any(file.find(r"^\s*(auth_|%include)") for file in site.of("pgbouncer")):
+        return
+    for _, host, file, path in [one for one in site.started if one[0] == "pgbouncer"]:
+        section = r"(?ms)^\s*\[pgbouncer\].*?(?=^\s*\[|\Z)"
+        text = re.sub(section, r"\g<0>\nauth_file = /etc/pgbouncer/userlist.txt\n", file.file.text)
+        host.files[path] = file.rewritten(text).file
+        site.note(file, "it has no login settings", "the lab's copy has an auth_file")
 
 
 def _watchdogs(file: LooseFile) -> dict[int, str]:
