@@ -188,7 +188,7 @@ class _ServerSetup:
         if main:
             site.put(host, f"{self.directory}/postgresql.conf", main)
             hba = main.settings.get("hba_file", hba)
-            if main.settings.get("include_dir") == "conf.d":
+            if main.find(r"^\s*include_dir\W+conf\.d"):
                 host.supply(f"{self.directory}/conf.d/.keep", "")
         if rules := site.pick(host, site.of("pg_hba")):
             site.put(host, hba, rules)
