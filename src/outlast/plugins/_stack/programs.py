@@ -83,7 +83,10 @@ def postgres_for(stack: Stack, version: int | None) -> PostgresInstall:
             "or choose the version that has it with --set version=N"
         )
     lists = re.findall(r"shared_preload_libraries(.*)", "\n".join(map(statements, stack.hosts)))
-    return find(version, tls=uses_tls(stack), libraries=re.findall(r"\w+", " ".join(lists)))
+    libraries = re.findall(r"\w+", " ".join(line.partition("#")[0] for line in lists))
+    if version is None and libraries:
+        version = next((one.major for one in installed() if all(map(one.has_library, libraries))), None)
+    return find(version, tls=uses_tls(stack), libraries=libraries)
 
 
 def require_programs(stack: Stack) -> None:
