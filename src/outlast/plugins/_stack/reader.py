@@ -23,6 +23,7 @@ from outlast.sdk import ClusterSpec, ConfigError
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
 """For the lab's bridge, so that it takes no address of the user's."""
+_OLDEST_VERSION: Final = 12
 _NOT_SHOWN: Final = (
     "the lab cannot show mistakes in file ownership, sudo rules, SSH keys, certificates or firewalls"
 )
@@ -133,7 +134,7 @@ def describe(paths: Sequence[str]) -> dict[str, Any]:
         ],
         "sync": facts.sync_of(stack),
         "watchdog": any("/dev/watchdog" in host.files for host in stack.hosts),
-        "version": facts.version_of(stack),
+        "version": version if (version := facts.version_of(stack) or 0) >= _OLDEST_VERSION else None,
         "subnet": _OWN_SUBNET,
         "user": user,
         "database": database,

@@ -118,8 +118,8 @@ class AsWrittenSystem(System[StackCluster]):
         chosen = LabDifference(
             file="--set version",
             yours=f"PostgreSQL {stated}",
-            lab=f"the lab runs {spec.version}",
-            decisive=False,
+            lab=f"the lab runs {spec.version or 'a newer version, because that one is not supported'}",
+            decisive=spec.version is None,
         )
         return replace(spec, differences=tuple(dict.fromkeys((*spec.differences, chosen))))
 
