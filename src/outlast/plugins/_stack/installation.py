@@ -12,6 +12,7 @@ from psycopg import sql
 
 from outlast._secrets import redacted_log
 from outlast.clusters.early_exit import excerpt
+from outlast.history._lab_differences import described
 from outlast.plugins._stack import hosts
 from outlast.plugins._stack.cluster import StackCluster
 from outlast.plugins._stack.facts import dynamic_settings, is_on, number
@@ -55,6 +56,10 @@ class Installation:
             (failure if failure in done else steps).result()
         except (TimeoutError, psycopg.Error) as error:
             raise ClusterError(f"{error}{self._errors(self._stack.hosts)}") from error
+        except ClusterError as error:
+            if gaps := described(self._stack.differences):
+                error.hint = "\n  - ".join(["the cause may be a difference from your files:", *gaps])
+            raise
         finally:
             await stop_polling(steps, failure)
 
