@@ -28,16 +28,29 @@ FILES = {
 
 
 @pytest.fixture(scope="module", params=USERS)
-def on(request, tmp_path_factory):
-    """Start a lab, and return a function that runs a script on one of its hosts."""
-    user, lab = request.param, f"sealed-{request.param}"
+def lab(request, tmp_path_factory):
+    """Start a lab, and return its state directory."""
+    state = str(tmp_path_factory.mktemp("state"))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("OUTLAST_STATE", str(tmp_path_factory.mktemp("state")))
+        patch.setenv("OUTLAST_STATE", state)
         patch.setenv("CLOUD_TOKEN", "canary-variable")
-        done = outlast("up", write(tmp_path_factory.mktemp("files"), FILES), "--name", lab, user=user)
+        done = outlast("up", write(tmp_path_factory.mktemp("files"), FILES), user=request.param)
         assert done.code == 0, done
-        yield lambda host, script: outlast("exec", "--lab", lab, host, "--", "bash", "-c", script).out
-        assert "left behind: nothing" in outlast("down", "--lab", lab).out
+        yield state
+        assert "left behind: nothing" in outlast("down").out
+
+
+@pytest.fixture
+def on(lab, monkeypatch):
+    """Return a function that runs a script on a host, and returns its output."""
+    monkeypatch.setenv("OUTLAST_STATE", lab)
+
+    def run(host, script):
+        done = outlast("exec", host, "--", "bash", "-c", script)
+        assert done.code != 64, done.err
+        return done.out
+
+    return run
 
 
 def test_a_host_reaches_no_file_socket_variable_or_route_of_the_machine(on):

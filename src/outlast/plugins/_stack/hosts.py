@@ -32,7 +32,7 @@ TIMEOUT_S: Final = 20.0
 
 def root_of(lab: Lab, host: str) -> Path:
     """Return a host's root as this process sees it. The path is short enough for a socket."""
-    return Path(f"/proc/{init_pid(lab.folder)}/root/run/{lab.hosts[host].address}")
+    return Path(f"/proc/{init_pid(lab.folder)}", "root", "run", lab.hosts[host].address)
 
 
 async def run_on(

@@ -51,7 +51,7 @@ class _ExitedError(Exception):
         self.status = status
 
 
-class Supervisor:
+class UnitSupervisor:
     """One service. state: as ``systemctl is-active`` prints it. is_held: a fault keeps it from restarting."""
 
     def __init__(self, unit: Unit, mark: int) -> None:
@@ -230,18 +230,18 @@ class ServiceManager:
     """The services of a host, and the relations between them."""
 
     def __init__(self) -> None:
-        self._services: dict[str, Supervisor] = {}
+        self._services: dict[str, UnitSupervisor] = {}
 
     def enabled(self) -> list[str]:
         """Return the services that start at boot."""
         return enabled_units(_unit_files(), _read)
 
-    def find(self, name: str) -> Supervisor | None:
+    def find(self, name: str) -> UnitSupervisor | None:
         """Return a service, or None if it has no unit."""
         if name not in self._services and (
             unit := load_unit(name, _unit_files(), _read, socket.gethostname())
         ):
-            self._services[name] = Supervisor(unit, len(self._services) + 1)
+            self._services[name] = UnitSupervisor(unit, len(self._services) + 1)
         return self._services.get(name)
 
     def reread(self) -> None:
@@ -266,7 +266,7 @@ class ServiceManager:
                 services[name] = service
                 wanted += service.unit.related("Wants", "Requires")
 
-        async def start(name: str, service: Supervisor) -> bool:
+        async def start(name: str, service: UnitSupervisor) -> bool:
             for key, other in services.items():
                 if key != name and (
                     key in service.unit.related("After") or name in other.unit.related("Before")
