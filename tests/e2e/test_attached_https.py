@@ -27,38 +27,41 @@ CA, CLIENT = ("--api-ca=ca.pem",), ("--api-cert=client.pem", "--api-key=client.k
 PROGRAMS = Path(sys.executable).parent
 
 
-async def start_patroni(host: Host, authority: trustme.CA, scope: str, first: str = "true") -> None:
-    """Start a member. The clone, of the scope staging, listens one port higher."""
-    offset = scope == "staging"
+async def start_patroni(host: Host, authority: trustme.CA, instance: str, first: str = "true") -> None:
+    """Start a member of orders, the clone staging, or spare: a second member of orders on the same machine."""
+    offset = ("orders", "staging", "spare").index(instance)
+    scope, member = ("orders", instance) if instance == "spare" else (instance, host.name)
     api, server = f"{host.address}:{8008 + offset}", f"{host.address}:{5432 + offset}"
     certificate = authority.issue_cert(host.address).private_key_and_cert_chain_pem.bytes()
     config = {
         "scope": scope,
-        "name": host.name,
+        "name": member,
         "restapi": {
             "listen": api,
             "connect_address": api,
-            "certfile": str(await host.put(f"{scope}.pem", certificate)),
+            "certfile": str(await host.put(f"{instance}.pem", certificate)),
             "cafile": str(await host.put("ca.pem", authority.cert_pem.bytes())),
             "verify_client": "required",
         },
-        "ctl": {"certfile": str(host.folder / f"{scope}.pem")},  # members ask each other before a switchover
+        "ctl": {
+            "certfile": str(host.folder / f"{instance}.pem")
+        },  # members ask each other before a switchover
         "etcd3": {"host": f"{DB1}:2379"},
         "bootstrap": {"dcs": {"ttl": 120, "loop_wait": 1, "retry_timeout": 30}, "initdb": ["no-sync"]},
         "postgresql": {
             "listen": server,
             "connect_address": server,
-            "data_dir": str(host.folder / scope),
+            "data_dir": str(host.folder / instance),
             "bin_dir": BIN,
-            "pgpass": f"/tmp/{scope}.pgpass",
+            "pgpass": f"/tmp/{instance}.pgpass",
             "basebackup": ["no-sync", {"checkpoint": "fast"}],
             "parameters": {"unix_socket_directories": "/tmp", "fsync": "off"},
             "pg_hba": [f"host {what} all samenet trust" for what in ("all", "replication")],
             "authentication": {name: {"username": "postgres"} for name in ("superuser", "replication")},
         },
     }
-    await host.put(f"{scope}.yml", json.dumps(config).encode())
-    await start_as_postgres(host, scope, f"{first}; exec {PROGRAMS}/patroni {scope}.yml")
+    await host.put(f"{instance}.yml", json.dumps(config).encode())
+    await start_as_postgres(host, instance, f"{first}; exec {PROGRAMS}/patroni {instance}.yml")
 
 
 async def wait_for_answer(host: Host, dsn: str, query: str, answer: str) -> None:
@@ -68,8 +71,8 @@ async def wait_for_answer(host: Host, dsn: str, query: str, answer: str) -> None
     await until_async(answers, f"{answer} from {query}", 90)
 
 
-async def set_up(db1: Host, db2: Host) -> None:
-    authority, url = trustme.CA(), f"http://{DB1}:2379"
+async def set_up(db1: Host, db2: Host, authority: trustme.CA) -> None:
+    url = f"http://{DB1}:2379"
     client = authority.issue_cert("operator")
     await db1.put("client.pem", client.cert_chain_pems[0].bytes())
     await db1.put("client.key", client.private_key_pem.bytes())
@@ -116,7 +119,7 @@ async def check_refusals(host: Host, written: dict[str, object]) -> None:
 
 
 async def check_pause(host: Host) -> None:
-    """Of the two Patronis of a machine, only that of the attached cluster is stopped."""
+    """Of the Patronis of a machine, only that of the target is stopped."""
     pause = ("inject", "process_pause", "--lab=orders", "--on=db1", "--for=3s", "--set=process=manager")
     pausing = asyncio.create_task(run_outlast(host, *pause))
     stopped: set[str] = set()
@@ -132,7 +135,8 @@ async def check_pause(host: Host) -> None:
 
 async def test_patroni_is_found_over_https_and_its_clone_is_never_acted_on() -> None:
     async with bare_hosts("https", HOSTS) as (db1, db2):
-        await set_up(db1, db2)
+        authority = trustme.CA()
+        await set_up(db1, db2, authority)
         await check_discovery(db1)
         written = yaml.safe_load((db1.folder / "orders.yaml").read_text())
         assert (written["scope"], written["api_key"]) == ("orders", str(db1.folder / "client.key"))
@@ -140,14 +144,15 @@ async def test_patroni_is_found_over_https_and_its_clone_is_never_acted_on() -> 
         await check_refusals(db1, written)
 
         written["nodes"] = [node | {"via": ["env"]} for node in written["nodes"] if node["name"] == "db1"]
-        # A fault requires a standby, and access to the machine of every attached node.
-        copy = f"{BIN}/pg_basebackup -d '{DSN}' -D spare -R -c fast -N"
-        await start_as_postgres(db1, "spare", f"{copy}; exec {BIN}/postgres -D spare -p 5434")
+        # A fault requires a standby that Patroni manages, and access to the machine of every attached node.
+        await start_patroni(db1, authority, "spare")
         await wait_for_answer(db1, f"{DSN} port=5434", "SELECT status FROM pg_stat_wal_receiver", "streaming")
         written["nodes"].append({"name": "spare", "host": DB1, "port": 5434, "via": ["env"]})
         await run_outlast(db1, "attach", write_json(db1.folder / "one.json", written))
         await check_pause(db1)
 
         await run_outlast(db1, "attach", "orders.yaml", "--allow=switchover")
-        assert (await run_outlast(db1, "switchover", "--lab=orders", "--json")).json["primary"] == "db2"
+        assert (await run_outlast(db1, "switchover", "--to=db2", "--lab=orders", "--json")).json[
+            "primary"
+        ] == "db2"
         assert await psql(db1, CLONE, "SELECT pg_is_in_recovery()") == "f"

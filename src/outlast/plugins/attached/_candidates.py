@@ -7,16 +7,16 @@ receiving shows no lag. So the primary commits an empty transaction, and a stand
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Collection
 from dataclasses import dataclass, field
-from typing import Any, Final, Protocol, runtime_checkable
+from typing import Any, Final
 
 import psycopg
 
 from outlast.clock import now_ns
 from outlast.errors import UnavailableError
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.attached._eligibility import Eligibility, ReportsEligibility
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
 from outlast.plugins.postgres.servers.sighting import one_line
@@ -24,27 +24,20 @@ from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.systems.base import ClusterView
 
 REPLAY_S: Final = 5.0
-HINT: Final = "check outlast status; repair replication, or attach the missing standbys"
+HINT: Final = "check outlast status; repair replication or the manager, or attach the missing standbys"
 _POLL_S: Final = 0.02
+_MANAGER_POLL_S: Final = 0.5
+_SETTLE_MAX_S: Final = 30.0
 _BEFORE: Final = (
     "SELECT txid_snapshot_xmax(txid_current_snapshot()), current_setting('recovery_min_apply_delay') <> '0'"
 )
 
 
-@runtime_checkable
-class ExcludesNodes(Protocol):
-    """A manager that can be configured never to promote a node."""
-
-    async def never_promoted(self) -> Collection[str]:
-        """Return those nodes. Raises OSError or psycopg.Error when it does not answer."""
-        ...
-
-
 class NoCandidateError(UnavailableError):
     """No standby could take over. The action was not started."""
 
-    def __init__(self, message: str) -> None:
-        super().__init__(message, hint=HINT)
+    def __init__(self, message: str, hint: str = HINT) -> None:
+        super().__init__(message, hint=hint)
         self.is_skippable = False  # a suite would skip every drill, and pass
 
 
@@ -56,13 +49,15 @@ class FailoverCandidates:
         proven: Those that could take over, synchronous ones first.
         failed: Why each unhealthy standby could not.
         excluded: Why each of the others is not meant to.
-        barred: The nodes that the manager never promotes.
+        barred: The nodes that the manager would not promote.
+        manager_error: Why the manager could not be asked, or "".
     """
 
     proven: list[str] = field(default_factory=list)
     failed: dict[str, str] = field(default_factory=dict)
     excluded: dict[str, str] = field(default_factory=dict)
     barred: set[str] = field(default_factory=set)
+    manager_error: str = ""
 
     @property
     def is_any_choice_safe(self) -> bool:
@@ -71,6 +66,8 @@ class FailoverCandidates:
 
     def refusal(self, target: str | None = None, hit: Collection[str] = ()) -> str:
         """Return why the target, or else no standby, could take over; "" if it could. hit: a fault's targets."""
+        if self.manager_error:
+            return f"the manager did not report which standbys it can promote ({self.manager_error})"
         if any(target in (None, name) and name not in hit for name in self.proven):
             return ""
         reasons = dict.fromkeys(self.proven, "would be affected too") | self.excluded | self.failed
@@ -80,9 +77,15 @@ class FailoverCandidates:
         return f"no failover candidate is streaming and caught up ({listed or 'no standby is attached'})"
 
 
-async def find_candidates(cluster: AttachedServers, view: ClusterView) -> FailoverCandidates:
-    """Test the standbys of a view that was just taken. Waits up to REPLAY_S for one that is behind."""
+async def find_candidates(
+    cluster: AttachedServers, view: ClusterView, *, promotes: bool = True
+) -> FailoverCandidates:
+    """Test the standbys of a view that was just taken. Waits up to REPLAY_S for one that is behind.
+
+    promotes: whether the action needs a promotion now. If not, the manager has time to make a standby synchronous.
+    """
     found = FailoverCandidates()
+    await _exclude(cluster, view, found, promotes)
 
     async def test(name: str, primary: str) -> None:
         try:
@@ -102,20 +105,48 @@ async def find_candidates(cluster: AttachedServers, view: ClusterView) -> Failov
             found.excluded[node.name] = "has no reachable primary"
         else:
             tests.append(test(node.name, view.primary))
-    await asyncio.gather(_exclude(cluster, found), *tests)
+    await asyncio.gather(*tests)
     found.proven = sorted(
-        set(found.proven) - found.excluded.keys(),
+        set(found.proven) - found.barred,
         key=lambda name: (view.node(name).sync not in WAITED_FOR, name),
     )
     return found
 
 
-async def _exclude(cluster: AttachedServers, found: FailoverCandidates) -> None:
-    for manager in cluster.witnesses:
-        if isinstance(manager, ExcludesNodes):
-            with contextlib.suppress(psycopg.Error, OSError):  # faults do not require access to the manager
-                found.barred.update(await manager.never_promoted())
-    found.excluded |= dict.fromkeys(found.barred, "is configured never to be promoted")
+async def _exclude(
+    cluster: AttachedServers, view: ClusterView, found: FailoverCandidates, promotes: bool
+) -> None:
+    manager = next((one for one in cluster.witnesses if isinstance(one, ReportsEligibility)), None)
+    if manager is None:
+        return
+    nodes = [node for node in cluster.attached.nodes if node.name != view.primary]
+    managed = {node.name for node in nodes if node.api}
+    healthy = {node.name for node in view.nodes if node.healthy and node.name != view.primary}
+
+    def is_settled(state: Eligibility) -> bool:
+        allowed = healthy - state.barred
+        ready = allowed - state.absent - (state.asynchronous if promotes else set())
+        return not state.absent & managed & healthy and bool(ready or not allowed)
+
+    try:
+        state = await manager.eligibility(nodes)
+        # The manager lags behind the servers after a recovery. During a fault, a wait would change the drill.
+        deadline = scaled_deadline_ns(min(state.settle_s, _SETTLE_MAX_S))
+        while not cluster.machines.broken and not is_settled(state) and now_ns() < deadline:
+            await asyncio.sleep(_MANAGER_POLL_S)
+            state = await manager.eligibility(nodes)
+    except (psycopg.Error, OSError) as error:
+        if not cluster.machines.broken:  # our own fault may have cut off the manager or its DCS
+            found.manager_error = one_line(error) or type(error).__name__
+        return
+    if promotes:
+        found.excluded |= dict.fromkeys(
+            state.asynchronous, "is not a synchronous standby, which the manager requires"
+        )
+    found.excluded |= dict.fromkeys(state.barred, "is configured never to be promoted")
+    for name in state.absent:
+        (found.failed if name in managed else found.excluded)[name] = "is not in the manager's member list"
+    found.barred = found.excluded.keys() | state.absent
 
 
 async def _test(cluster: AttachedServers, primary: str, name: str, found: FailoverCandidates) -> None:

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import os
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import Final
@@ -14,6 +14,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.pace import scaled
+from outlast.plugins.attached._eligibility import Eligibility
 from outlast.plugins.attached.api_tls import CERT_OPTION, ApiTls
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.live_configuration import LiveConfiguration
@@ -28,7 +29,7 @@ from outlast.plugins.attached.managers import (
     SwitchoverAttachment,
     WantedLeader,
 )
-from outlast.plugins.attached.spec import as_name
+from outlast.plugins.attached.spec import AttachedNode, as_name
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.patroni.https import HTTPS, explain, is_tls_failure, tls_context
 from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
@@ -40,6 +41,8 @@ SAID_CHARS_MAX: Final = 200
 VERIFY_TIMEOUT_S: Final = 1.0
 """Short, because an API that cannot be reached from here would delay every fault."""
 _TRUE: Final = ("true", "on", "yes", "1")
+_LOOP_WAIT_S: Final = 10
+_SYNCHRONOUS: Final = ("sync_standby", "quorum_standby")
 LEADERS: Final = ("leader", "master", "standby_leader")
 """What versions of Patroni call the member that leads."""
 
@@ -272,14 +275,39 @@ class PatroniManager:
         led = (as_name(name) for name, member in members(answer).items() if member.get("role") in LEADERS)
         return WantedLeader(next(led, None), answer.field("pause") is True, str(answer.field("scope") or ""))
 
-    async def never_promoted(self) -> list[str]:
-        """Return the nodes whose tags rule out a promotion. nofailover overrides failover_priority."""
-        return [
-            as_name(name)
-            for name, member in members(await self.ask("/cluster")).items()
-            if isinstance(tags := member.get("tags"), dict)
-            and tags.get("nofailover", str(tags.get("failover_priority")).startswith(("0", "-")))
-        ]
+    async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
+        """Return the nodes that Patroni would not promote. Source: its Ha.is_healthiest_node.
+
+        With quorum commit, a node outside /sync can win only with the votes of those in it, so it is not counted.
+        """
+        config = await self.ask("/config")
+        listed = members(await self.ask("/cluster"))
+        loop_wait = str(config.field("loop_wait"))
+        found = Eligibility(settle_s=3 * (int(loop_wait) if loop_wait.isdecimal() else _LOOP_WAIT_S))
+        for node in nodes:
+            member = listed.get(await self._member_name(node, listed))
+            if member is None:
+                found.absent.add(node.name)
+            elif isinstance(tags := member.get("tags"), dict) and tags.get(
+                "nofailover", str(tags.get("failover_priority")).startswith(("0", "-"))
+            ):
+                found.barred.add(node.name)
+            elif _sync_policy(config).mode != "off" and member.get("role") not in _SYNCHRONOUS:
+                found.asynchronous.add(node.name)
+        return found
+
+    async def _member_name(self, node: AttachedNode, listed: Mapping[str, Mapping[str, object]]) -> str:
+        """Return Patroni's name for a standby, which a cluster file may name differently, or ""."""
+        by_name = {as_name(name): name for name in listed}
+        by_address = {(one.get("host"), one.get("port")): name for name, one in listed.items()}
+        if name := by_name.get(node.name) or by_address.get((node.host, node.port)):
+            return name
+        if node.name in self._urls:
+            with contextlib.suppress(OSError):
+                about = await self._get(node.name, "/patroni")
+                if about.field("role") == "replica" and not self._mismatch(about, {}):
+                    return _own(about, "name")
+        return ""
 
     async def sync_policy(self) -> SyncPolicy:
         """Return the synchronous settings of the dynamic configuration."""

@@ -15,6 +15,7 @@ import psycopg
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.pace import scaled
+from outlast.plugins.attached._eligibility import Eligibility
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
 from outlast.plugins.attached.managers import (
@@ -28,7 +29,7 @@ from outlast.plugins.attached.managers import (
     WantedLeader,
 )
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
-from outlast.plugins.attached.spec import as_name
+from outlast.plugins.attached.spec import AttachedNode, as_name
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
@@ -232,9 +233,9 @@ class OutsideMonitor(Monitor):
         async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
             return await (await connection.execute(_ROLES, (scope,))).fetchall()
 
-    async def never_promoted(self) -> list[str]:
+    async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
         """Return the nodes with candidate priority 0. Raises as ``members`` does."""
-        return [as_name(name) for name, priority, _votes in await self.roles() if not priority]
+        return Eligibility({as_name(name) for name, priority, _votes in await self.roles() if not priority})
 
     async def timeouts(self) -> dict[str, int]:
         """Return the monitor's own settings. Raises as ``members`` does."""

@@ -108,10 +108,17 @@ class GuardedFault(Fault):
         targets = set(injection.targets)
         if targets and view.primary not in targets and targets <= set(self._cluster.machines.broken):
             return  # these nodes already count as down
-        found = await find_candidates(self._cluster, view)
+        if self._breaks and view.primary in targets and view.paused:
+            raise NoCandidateError(
+                f"cannot inject the fault {self.name}: automatic failover is paused, so no standby would take over",
+                hint="resume automatic failover in the cluster's manager first",
+            )
         # A fault on every node, which limits.nodes must allow, is not meant to leave a candidate.
         needs_survivor = (
             self._breaks and view.primary in targets and any(node.name not in targets for node in view.nodes)
+        )
+        found = await find_candidates(
+            self._cluster, view, promotes=needs_survivor or self.name == "switchover"
         )
         named = injection.params.get("to") if self.name == "switchover" else None
         if reason := found.refusal(None if named is None else str(named), targets if needs_survivor else ()):
