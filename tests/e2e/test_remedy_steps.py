@@ -141,9 +141,9 @@ def take_step(cluster: PlainPatroni, remedy: Remedy, text: str, command: str, pr
         for node in NODES:
             cluster.device(node).touch()
     elif not command:
-        assert text.startswith(("Make this change", "Writes pause", "When you assess", "The diff omits")), (
-            text
-        )
+        assert text.startswith(
+            ("Make this change", "Writes pause", "When you assess", "The diff omits", "Give patronictl")
+        ), text
     elif text.startswith("Wait until every member shows a pending restart"):
         until(lambda: all(one.get("pending_restart") for one in cluster.members()), text, poll_s=0.3)
     if "every node" in text:

@@ -15,7 +15,7 @@ from outlast.plugins.postgres.editing.yaml_text import with_values
 
 RECREATE: Final = (
     "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "
-    "stops writes and can cause a failover, so switch over before that: docker compose up -d SERVICE"
+    "stops writes and can cause a failover, so switch over before that: docker compose up -d --no-deps SERVICE"
 )
 
 

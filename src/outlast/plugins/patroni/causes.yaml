@@ -418,6 +418,16 @@ rules:
     fallback: true
 
 remedies:
+  connections-exhausted:
+    - text: >-
+        Raise max_connections with patronictl edit-config. Patroni takes it only from the DCS, and ignores a value in
+        postgresql.conf or ALTER SYSTEM.
+      risk: >-
+        Raising max_connections needs more memory and a restart. Do the standbys first: one with a lower value than
+        the primary stops replaying WAL.
+    - text: Or put a pooler in front of the server.
+      risk: A single pooler is a new point of failure.
+      unless: {route: 'pgbouncer|pgpool'}
   asynchronous-replication:
     - text: >-
         Turn on synchronous replication: set Patroni's synchronous_mode to true (sync=on in Outlast).

@@ -115,13 +115,14 @@ remedies:
       settings: {pg_auto_failover.number-sync-standbys: '0'}
   synchronous-standby-wait-none-left:
     - text: Add a second standby with replication-quorum set to true.
-      risk: none
+      risk: &second-standby >-
+        The monitor then raises number-sync-standbys from 0 to 1, so writes stop while both standbys are down.
       settings: {count.nodes: '[12]'}
     - text: Make sure that no single failure can stop or cut off all standbys.
       risk: none
   synchronous-standby-wait:
     - text: Add a second standby with replication-quorum set to true.
-      risk: none
+      risk: *second-standby
       settings: {count.nodes: '[12]'}
     - text: Lower wal_sender_timeout, so that the primary drops an unresponsive standby sooner.
       risk: >-

@@ -27,7 +27,7 @@ class AutoctlEditor(ConfigEditor):
         if commands := [
             f"ALTER SYSTEM SET pgautofailover.{k} = {v};" for k, v in own if k in MONITOR_DEFAULTS
         ]:
-            steps.append(f"On the monitor, run {' '.join(commands)} SELECT pg_reload_conf();")
+            steps += [f"On the monitor, run: {one}" for one in (*commands, "SELECT pg_reload_conf();")]
         if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
             # An isolated primary must give up before the monitor replaces it, also between these two steps.
             old_s, new_s = (

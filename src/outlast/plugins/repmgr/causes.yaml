@@ -56,8 +56,10 @@ rules:
     quote:
       - &gave-up {log: repmgrd, node: other, match: 'unable to reconnect to node'}
     remedy: &witness
-      - text: Add a witness in the primary's location.
-        risk: none
+      - text: Add a witness in the primary's location, with primary_visibility_consensus on for every node.
+        risk: >-
+          Without that setting, a standby that reaches the witness but not the running primary promotes itself, which
+          causes split brain. With it, no failover happens while any node can see the primary, even if clients cannot.
         unless: {count.witness: '.+'}
     permanent: true
 

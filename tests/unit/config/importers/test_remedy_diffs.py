@@ -197,7 +197,8 @@ async def test_a_diff_changes_only_the_remedys_values(
 
 async def test_a_running_patroni_needs_more_than_the_diff() -> None:
     (change,) = await changes({"patroni.yml": PATRONI}, {"patroni.ttl": 40, "watchdog": True})
-    assert change.steps[0].endswith("patronictl edit-config -s ttl=40") and "/dev/watchdog" in change.steps[1]
+    assert [step for step in change.steps if "PATRONICTL_CONFIG_FILE" in step] == [change.steps[0]]
+    assert change.steps[1].endswith("patronictl edit-config -s ttl=40") and "/dev/watchdog" in change.steps[2]
 
 
 async def test_the_file_that_decides_a_value_is_the_one_that_changes() -> None:
@@ -258,7 +259,13 @@ async def test_what_a_file_cannot_take_becomes_steps(
     name: str, text: str, settings: dict[str, object], step: str
 ) -> None:
     found = await changes({name: text}, settings)
-    assert [change.diff for change in found] == [""] and step in found[0].steps[0]
+    assert [change.diff for change in found] == [""] and any(step in one for one in found[0].steps)
+
+
+async def test_caveats_come_first_and_each_statement_is_a_step() -> None:
+    (change,) = await changes({"postgresql.conf": "wal_level = replica\n"}, {"sync": "on"})
+    assert "matches any WAL receiver" in change.steps[0]
+    assert [step.count(";") for step in change.steps if ";" in step] == [1, 1]
 
 
 async def test_pg_auto_failover_gets_its_votes_before_the_number() -> None:

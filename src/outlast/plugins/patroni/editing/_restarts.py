@@ -10,6 +10,9 @@ from outlast.plugins.postgres.editing._untested import untested
 
 _EACH_STANDBY: Final = "On each standby in turn, restart {}, and wait until the standby streams again"
 _RESTART_PATRONI: Final = "systemctl restart patroni"
+CTL_CONFIG: Final = (
+    "Give patronictl your patroni.yml: add -c FILE before the subcommand, or set PATRONICTL_CONFIG_FILE."
+)
 _RESTART_POSTGRESQL: Final = "patronictl restart --pending CLUSTER MEMBER"
 
 
@@ -43,3 +46,10 @@ def restart_postgresql(spec: ClusterSpec) -> list[str]:
         *_standbys(spec, "PostgreSQL", _RESTART_POSTGRESQL),
         f"On the primary, restart PostgreSQL. Writes pause and sessions are closed: {_RESTART_POSTGRESQL}",
     ]
+
+
+def with_ctl_config(steps: list[str]) -> list[str]:
+    """Return the steps with CTL_CONFIG once, before the first that runs patronictl."""
+    steps = [step for step in steps if step != CTL_CONFIG]
+    first = next((index for index, step in enumerate(steps) if "patronictl " in step), None)
+    return steps if first is None else [*steps[:first], CTL_CONFIG, *steps[first:]]

@@ -8,7 +8,7 @@ from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
-from outlast.plugins.patroni.editing._restarts import restart_postgresql
+from outlast.plugins.patroni.editing._restarts import restart_postgresql, with_ctl_config
 from outlast.plugins.patroni.editing.files import (
     BOOTSTRAP_DCS,
     PatroniEditor,
@@ -59,7 +59,7 @@ class AutobaseEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Run the playbook last, because a reload with a new watchdog mode is unsafe."""
         watchdog = change.only(path for path in change.settings if "watchdog" in path[:2])
-        return [
+        steps = [
             *PatroniEditor().steps(watchdog),
             untested(
                 "Apply the change to the running cluster with Autobase's config_pgcluster.yml playbook."
@@ -67,6 +67,7 @@ class AutobaseEditor(ConfigEditor):
             *(restart_postgresql(change.after) if needs_restart(change) else []),
             *_checks(change),
         ]
+        return with_ctl_config(steps)
 
 
 def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonValue]:

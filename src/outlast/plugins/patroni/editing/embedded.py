@@ -10,6 +10,7 @@ from typing import Final
 
 from outlast.config.importers.base import Source
 from outlast.plugins.compose.editing import RECREATE
+from outlast.plugins.patroni.editing._restarts import with_ctl_config
 from outlast.plugins.patroni.editing.files import PatroniEditor, _checks, _enables_watchdog, _shared_and_own
 from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
@@ -45,7 +46,7 @@ class EmbeddedEditor(ConfigEditor):
         steps, edits = _shared_and_own([one for one in blocks if _SECTION.search(one.text)], change)
         if edits:
             steps += map(untested, [*([_DEVICE] if _enables_watchdog(change) else []), _VOLUMES, RECREATE])
-        return [*steps, *_checks(change)]
+        return with_ctl_config([*steps, *_checks(change)])
 
 
 def _edited(file: str, change: SettingsChange, block: re.Match[str]) -> str:

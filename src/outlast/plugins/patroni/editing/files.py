@@ -14,7 +14,7 @@ from pydantic import JsonValue
 from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
-from outlast.plugins.patroni.editing._restarts import restart_patroni, restart_postgresql
+from outlast.plugins.patroni.editing._restarts import restart_patroni, restart_postgresql, with_ctl_config
 from outlast.plugins.patroni.settings import DYNAMIC_KEYS
 from outlast.plugins.patroni.umask import kept_umask
 from outlast.plugins.postgres.editing._untested import untested
@@ -193,7 +193,7 @@ class PatroniEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """A running cluster does not read ``bootstrap.dcs`` again."""
         steps, edits = _shared_and_own(sources, change)
-        return [*steps, *_activation(change, edits), *_checks(change)]
+        return with_ctl_config([*steps, *_activation(change, edits), *_checks(change)])
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Use patronictl for dynamic settings, and name the keys of the nodes' files."""
@@ -205,7 +205,7 @@ class PatroniEditor(ConfigEditor):
         ]
         if shadowed := [dotted(path) for path in dynamic if path[0] == "postgresql"]:
             edits.append(f"If the patroni.yml of a node sets {' or '.join(shadowed)}, change it there too")
-        return [*edit_config(change, dynamic), *_activation(change, edits), *_checks(change)]
+        return with_ctl_config([*edit_config(change, dynamic), *_activation(change, edits), *_checks(change)])
 
 
 class ShowConfigEditor(ConfigEditor):

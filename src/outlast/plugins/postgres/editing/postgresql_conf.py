@@ -29,8 +29,8 @@ _NEED_RESTART: Final = re.compile(
     r"|max_(connections|wal_senders|replication_slots|worker_processes|prepared_transactions|locks_per_transaction)"
 )
 _ANY_STANDBY: Final = (
-    "The * matches any WAL receiver. If pg_receivewal or a logical subscriber connects too, list the standbys' "
-    "application names instead."
+    f"A * in {STANDBY_NAMES} matches any WAL receiver. If pg_receivewal or a logical subscriber connects too, "
+    "list the standbys' application names instead."
 )
 _NEVER_FALLS_BACK: Final = (
     "PostgreSQL never falls back to asynchronous replication by itself. To match the tested sync=on, your failover "
@@ -57,9 +57,9 @@ class PostgresqlEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Reload or restart."""
         return [
+            *_caveats(change, _listed(change)),
             untested(f"Make this change on every server, then {_activation(change)}"),
             *_flush(change),
-            *_caveats(change, _listed(change)),
         ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
@@ -68,9 +68,11 @@ class PostgresqlEditor(ConfigEditor):
         if not commands:
             return ()
         return [
-            untested(f"On every server, run {' '.join(commands)} Then {_activation(change)}"),
-            *_flush(change),
             *_caveats(change),
+            # One step each: psql -c runs several statements in one transaction, which ALTER SYSTEM refuses.
+            *(untested(f"On every server, run: {command}") for command in commands),
+            untested(f"After changing every server, {_activation(change)}"),
+            *_flush(change),
         ]
 
 
@@ -103,7 +105,7 @@ def _activation(change: SettingsChange) -> str:
             "restarts. Suspend automatic failover until the primary is back."
         )
     when = " once the standbys are streaming, or commits will block" if change.changes_sync else ""
-    return f"reload it{when}: SELECT pg_reload_conf();"
+    return f"reload each one{when}: SELECT pg_reload_conf();"
 
 
 def _flush(change: SettingsChange) -> list[str]:
