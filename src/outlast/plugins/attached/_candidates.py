@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.clock import now_ns
+from outlast.clock import deadline_ns, now_ns
 from outlast.errors import UnavailableError
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.attached._eligibility import Eligibility, ReportsEligibility
@@ -131,7 +131,7 @@ async def _exclude(
     try:
         state = await manager.eligibility(nodes)
         # The manager lags behind the servers after a recovery. During a fault, a wait would change the drill.
-        deadline = scaled_deadline_ns(min(state.settle_s, _SETTLE_MAX_S))
+        deadline = deadline_ns(min(scaled(state.settle_s), _SETTLE_MAX_S))
         while not cluster.machines.broken and not is_settled(state) and now_ns() < deadline:
             await asyncio.sleep(_MANAGER_POLL_S)
             state = await manager.eligibility(nodes)
