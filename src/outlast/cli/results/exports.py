@@ -224,7 +224,7 @@ def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> Clu
             hint="change the lab with 'outlast set' first",
         )
     spec = attach(lab).spec if source is None else load_cluster(source, sets)
-    document = to_document(spec) | {"differences": []}
+    document: dict[str, JsonValue] = to_document(spec) | {"differences": []}
     if not secrets_in(document):
         return spec
     ERR.print(
