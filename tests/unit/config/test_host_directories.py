@@ -7,7 +7,9 @@ import pytest
 from program import outlast_in_process
 from sound_files import write
 
+from outlast.clusters.unstarted import unstarted
 from outlast.config import load_cluster
+from outlast.faults.registry import fault
 from outlast.history._lab_differences import described
 from outlast.plugins._stack.guest.seal import breaches
 from outlast.plugins._stack.guest.units import command, load_unit
@@ -77,6 +79,20 @@ def test_a_link_out_of_the_directory_and_an_ignored_directive_are_decisive(prod,
     assert [line.split(": ")[:2] for line in found if "a.conf" in line] == [
         ["db2/etc/systemd/system/patroni.service.d/a.conf:3", "WatchdogSec"]
     ]
+
+
+@pytest.mark.parametrize(
+    ("kind", "usual", "own"), [("replication-only", 5432, 5444), ("dcs-only", 2379, 4001)]
+)
+def test_a_partition_of_one_program_blocks_its_own_port(prod, kind, usual, own):
+    for file in prod.glob("*/etc/patroni/patroni.yml"):
+        file.write_text(file.read_text().replace(f":{usual}", f":{own}"))
+    cluster, params = (
+        unstarted(load_cluster(prod), "client-1"),
+        {"kind": kind, "clients": "none", "peers": "all"},
+    )
+    rules = cluster.guard(fault("net_partition")).rules(cluster, ("db1",), params, None)
+    assert [own in rule.ports for rule in rules] == [True, True]
 
 
 def test_a_unit_is_read_with_its_template_drop_ins_and_variables():

@@ -76,6 +76,18 @@ def host_facts(host: StackHost) -> HostFacts:
     return facts
 
 
+def dcs_ports(stack: Stack) -> list[int]:
+    """Return the ports of the DCS: the usual ones, and those that Patroni's files and its own name."""
+    sections = [
+        one.yaml().get(key) for one in running(stack, "patroni") for key in (*STORES, "etcd3", "raft")
+    ]
+    text = str([*sections, *((one.argv, one.host.text(one.config)) for one in running(stack, *STORES))])
+    stated = {int(port) for port in re.findall(r"(?:(?<=\w):|[pP]ort\W{1,4})(\d{2,5})\b", text)}
+    return sorted(
+        {2181, 2379, 2380, 2888, 3888, 8300, 8301, 8500, 8501} | {one for one in stated if 0 < one < 1 << 16}
+    )
+
+
 def logins(stack: Stack) -> dict[str, tuple[str, str]]:
     """Return the name and password of Patroni's ``superuser``, ``replication`` and ``rewind`` roles."""
     found = {"superuser": ("postgres", "")}

@@ -5,13 +5,16 @@ from __future__ import annotations
 import copy
 import random
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final
 
 from outlast._secrets import redacted_value, secrets_in
 from outlast.errors import UnsuitableError
+from outlast.faults.network.net_partition import NetPartition
 from outlast.faults.operator_commands import Operation
 from outlast.faults.process.dcs import DcsSignal
 from outlast.faults.process.process_signal import ProcessSignal, process_name
+from outlast.net.base import Rule
 from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins._stack.services import STORES
 from outlast.sdk import (
@@ -156,12 +159,29 @@ class SharedHostDcsSignal(DcsSignal, UnitSignal):
         await super().act(cluster, injection)
 
 
+class OwnPortsPartition(NetPartition):
+    """Blocks the ports that the user's programs listen on, where a partition concerns only one program."""
+
+    def rules(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> list[Rule]:
+        """Return the usual rules with those ports."""
+        facts = facts_of(cluster.spec)
+        servers = sorted({host["port"] for host in facts["hosts"].values()} - {0})
+        ports = tuple(facts["dcs_ports"] if params["kind"] == "dcs-only" else servers)
+        return [
+            replace(rule, ports=rule.ports and ports) for rule in super().rules(cluster, targets, params, rng)
+        ]
+
+
 def adapted(kind: Fault) -> Fault:
     """Return a fault in the form that works on sealed hosts, or one that says why there is none."""
     if isinstance(kind, DcsSignal):
         return SharedHostDcsSignal(
             kind.name, kind.about, kind.number, "dcs-member" if kind.on == "dcs-leader" else kind.on
         )
+    if type(kind) is NetPartition:
+        return OwnPortsPartition()
     if type(kind) is ProcessSignal:
         return UnitSignal(kind.name, kind.about, kind.number)
     if kind.name in _UNSUPPORTED:

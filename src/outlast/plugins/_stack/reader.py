@@ -47,7 +47,7 @@ def read_stack(paths: Sequence[str]) -> Stack:
         )
     note_units(stack)
     _supply_watchdogs(stack)
-    _note_routed_addresses(stack)
+    _note_virtual_addresses(stack)
     stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
     return stack
 
@@ -70,7 +70,14 @@ def _supply_watchdogs(stack: Stack) -> None:
             )
 
 
-def _note_routed_addresses(stack: Stack) -> None:
+def _note_virtual_addresses(stack: Stack) -> None:
+    for one in running(stack, "keepalived"):
+        if re.search(r"(?m)^\s*use_(vmac|ipvlan)", one.host.text(one.config)):
+            stack.differ(
+                one.host.source(one.config).file,
+                "keepalived adds an interface",
+                "the lab's network faults miss its traffic",
+            )
     barred = {one.host.name for one in running(stack, "patroni") if dig(one.yaml(), "tags", "nofailover")}
     for address, holders in virtual_addresses(stack).items():
         for host in stack.hosts:
@@ -121,6 +128,7 @@ def describe(paths: Sequence[str]) -> dict[str, Any]:
         superuser=facts.logins(stack)["superuser"][0],
         hosts=hosts,
         names={host.name: host.address for host in stack.hosts} | stack.names,
+        dcs_ports=facts.dcs_ports(stack),
         outage_s=sum(seconds for _, seconds in delays),
         outage=" + ".join(f"{name} {seconds:g} s" for name, seconds in delays),
     )

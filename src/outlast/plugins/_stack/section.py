@@ -51,6 +51,7 @@ class StackFacts(TypedDict):
     superuser: str
     hosts: dict[str, HostFacts]
     names: dict[str, str]
+    dcs_ports: list[int]
     outage_s: float
     outage: str
 

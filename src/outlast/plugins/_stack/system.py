@@ -133,7 +133,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Say that no fix was looked for, which does not mean that there is none."""
-        return "Outlast tries no fixes on files that run as written. Edit them, and run the finding's drill again."
+        return "Outlast tries no fixes on files that run as written. Edit them, and assess them again."
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """The simulation needs a translation."""
@@ -185,6 +185,10 @@ def _entry_refusal(text: str, names: Mapping[str, str]) -> str | None:
 
 def _supply_passwords(lab: Lab, spec: ClusterSpec, stack: Stack) -> credentials.Credentials:
     """Keep the passwords in the files, and give the application's role one that the poolers know."""
+    if (lab.folder / credentials.FILE).exists():
+        raise UnavailableError(
+            "passwords cannot be chosen, because your files run as written", hint="omit --env-file"
+        )
     listed = entry.pooler_passwords(stack)
     known = {name: password for name, password in (*listed.items(), *logins(stack).values()) if password}
     credentials.choose(lab.folder, known)
