@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from daemon import need_daemon
+from lab_ssh import start_with_ssh
 from program import command, outlast
 from skips import needs
 from waiting import until
@@ -34,6 +35,7 @@ SESSIONS = {
     "campaign": "campaign:1",
     "bench": "bench:1",
     "attach": "attach:1 detach:2",
+    "collect": "collect:1",
     "image": "image:1",
     "install": "install:1",
     "search": "search:1",
@@ -79,6 +81,8 @@ def prepare(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
         need_daemon()
     elif session == "install":  # a build in the shared cache would change which version other tests run
         monkeypatch.setenv("OUTLAST_CACHE", str(Path("cache").resolve()))
+    elif session == "collect":
+        start_with_ssh(Path.cwd(), monkeypatch)
     elif session == "shrink":
         lossy = ("--system=streaming", "--profile=fast", "--duration=15s", "--set=sync=off")
         assert outlast("drill", "primary-partition", *lossy, timeout_s=200).code == 1

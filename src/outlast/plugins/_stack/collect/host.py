@@ -13,7 +13,7 @@ from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._stack.collect import remote
 from outlast.plugins._stack.directory import BYTES_MAX, FILES_MAX
 from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES
-from outlast.plugins._stack.model import HostFile, StackHost
+from outlast.plugins._stack.model import FIRST_BOOT, HostFile, StackHost
 from outlast.plugins._stack.services import HostService, dig, services_of, supply_units
 
 NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}"
@@ -23,7 +23,8 @@ _NEVER: Final = re.compile(
     r"/(dev|proc|sys|run|tmp|var/(run|log|tmp)|usr/share|(etc|usr/lib)/outlast|etc/(ssh|init\.d|sudoers\.d))/.*"
     r"|/etc/(g?shadow-?|passwd|group|sudoers|hosts|hostname|profile|os-release|resolv\.conf|nsswitch\.conf)"
     r"|(/usr)?/(s?bin|lib\w*(?!\w|/systemd/system/)|pgsql-\d+)/.*(?<!\.sh)(?<!\.py)"
-    r"|.*/bin/(patroni(ctl)?|python[\d.]*|etcd(ctl)?|consul|vip-manager|sudo|systemctl|zk\w+\.sh)"
+    r"|.*/bin/(patroni(ctl)?|python[\d.]*|etcd(ctl)?|consul|vip-manager|sudo|systemctl"
+    r"|postgres|psql|initdb|pg_ctl|zk\w+\.sh)"
     r"|.*/\.(ssh|aws|gnupg|git)/.*|.*(~|\.(key|pem|crt|cer|crl|csr|log|pid|bak|backup|old|orig|rpm\w+|dpkg-\w+))"
 )
 """State, credentials, backup copies and the distribution's programs."""
@@ -172,6 +173,11 @@ class CollectedHost:
         for service in services:
             if service.program == "patroni":
                 await self._read_patroni(service)
+        managers = {one.program for one in services} & {"postgres", "patroni"}
+        if managers == {"postgres"} and FIRST_BOOT not in self.files:
+            self.notes.append(
+                f"before a drill, add {self.name}{FIRST_BOOT}, which must create or clone its server"
+            )
         if not any(one.program == "postgres" and one.config in self._in_data for one in services):
             for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
                 text = self.files.pop(path, "")
@@ -194,4 +200,6 @@ class CollectedHost:
             self.notes.append("cannot read Patroni's live settings, which may differ from bootstrap.dcs")
         if not dig(settings, "pg_hba") and not dig(settings, "config_dir") and "pg_hba" not in live:
             self.notes.append("left out the data directory's pg_hba.conf: compare it with bootstrap.pg_hba")
-        self.files.pop(str(dig(settings, "pgpass")), None)  # Patroni writes it
+        usual = [f"{home}/pgpass" for home in self.facts.get("homes", "").split()]
+        for path in (str(dig(settings, "pgpass")), *usual):  # Patroni writes it
+            self.files.pop(path, None)
