@@ -112,6 +112,12 @@ def test_proxies_follow_the_virtual_address_and_loopback(tmp_path: Path) -> None
     assert (stack.hosts[-1].device, stack.names["vip"], decisive(stack)) == ("ens5", "192.0.2.99", [])
 
 
+def test_pgpool_gets_its_backends_but_no_wider_listen_address(tmp_path: Path) -> None:
+    stack = placed(tmp_path, {"pgpool.conf": "backend_hostname0 = 'a'\nbackend_hostname1 = 'b'\n"})
+    assert "host=a port=5432" in stack.hosts[1].text(FIRST_BOOT)
+    assert decisive(stack) == [("pgpool.conf", None, "it accepts only local clients")]
+
+
 def test_the_lowest_repmgr_node_is_the_first_primary(tmp_path: Path) -> None:
     stack = placed(tmp_path, {f"{n}.conf": f"node_id={n}\nconninfo='host=n{n} user=r'\n" for n in (10, 9)})
     assert [host.name for host in stack.hosts] == ["n9", "n10"]

@@ -120,6 +120,13 @@ def _spread(
                 f"the lab gives it a host of its own, {hosts[0].name}",
                 decisive=len(site.of(program)) > 1,
             )
+            if program in ("pgpool", "pgbouncer") and set(own(file)) <= {"localhost", "127.0.0.1"}:
+                site.note(
+                    file,
+                    "it accepts only local clients",
+                    "the lab's client is on another host",
+                    decisive=True,
+                )
         if hosts:
             site.run(hosts[0], program, file, path, unit)
         else:
