@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 from shlex import join, quote
 
+from outlast.plugins._stack.gaps import code_of
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.proxies import backends, numbered
 from outlast.plugins._stack.loose.site import PASSWORD, LooseSite, remote, swapped
@@ -169,6 +170,15 @@ class _ServerSetup:
             f"ExecStop={control} -m fast stop\nExecReload={control} reload\n",
             "one that does not restart PostgreSQL",
         )
+        # This decides whether a former primary comes back as a second one.
+        if not host.matching("*/start.conf"):
+            site.note(
+                file, "no file says whether PostgreSQL starts at boot", "it does in the lab", decisive=True
+            )
+        elif "auto" not in code_of(host.text(f"{self.directory}/start.conf")):
+            site.note(
+                file, "start.conf keeps PostgreSQL from starting at boot", "the lab starts it", decisive=True
+            )
         self.start = f"sudo systemctl start {quote(name)}"
         if not any(one.path.name.endswith("pgpass") for one in site.files):
             lines = "".join(f"*:*:*:{user}:{password}\n" for user, password in passwords.items())
