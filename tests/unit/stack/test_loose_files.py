@@ -13,7 +13,7 @@ from outlast.errors import ConfigError
 from outlast.plugins._stack.directory import read_directory
 from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.guest.units import enabled_units
-from outlast.plugins._stack.loose import place
+from outlast.plugins._stack.loose import holds_own_files, place
 from outlast.plugins._stack.loose.saving import read_saved_differences, save
 from outlast.plugins._stack.model import FIRST_BOOT, Stack
 
@@ -184,3 +184,13 @@ def test_saved_hosts_read_back_with_their_guesses(tmp_path: Path) -> None:
         }
     with pytest.raises(ConfigError, match="not empty"):
         save(stack, out)
+
+
+def test_only_a_managers_rendered_file_counts_as_its_own(tmp_path: Path) -> None:
+    paths = [str(tmp_path / "missing"), str(tmp_path)]
+    (tmp_path / "compose.yml").write_text("services:\n  db: {image: postgres}\n")
+    (tmp_path / "haproxy.cfg").write_text(HAPROXY)
+    (tmp_path / "a.yml").write_text(node("  bin_dir: '{{ bin }}'\n"))
+    assert not holds_own_files(paths)
+    (tmp_path / "b.yml").write_text(node())
+    assert holds_own_files(paths)

@@ -7,9 +7,10 @@ import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Interface
 from pathlib import PurePosixPath
+from typing import Final
 
 from outlast.plugins._stack.gaps import ADDRESS, code_of
-from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile, gather
+from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile, gather, kinds_in
 from outlast.plugins._stack.loose.patroni import place_patroni
 from outlast.plugins._stack.loose.proxies import backends, learn_addresses, place_proxies
 from outlast.plugins._stack.loose.servers import place_backends, place_repmgr
@@ -17,13 +18,19 @@ from outlast.plugins._stack.loose.site import LooseSite, remote
 from outlast.plugins._stack.model import CLIENT, Stack, StackHost
 from outlast.sdk import ConfigError
 
+_MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
+
+
+def holds_own_files(paths: Sequence[str]) -> bool:
+    """Return whether some files or directories include a rendered configuration of Patroni, repmgr or Pgpool-II."""
+    return any(kind in _MANAGERS for kind in kinds_in(paths))
+
 
 def place(paths: Sequence[str]) -> Stack:
     """Return the stack that some files, or directories of them, describe. Raises ConfigError."""
     stack = Stack(paths[0])
     files = gather(stack, paths)
-    managers = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
-    manager = next((kind for kind in managers if any(file.kind == kind for file in files)), None)
+    manager = next((kind for kind in _MANAGERS if any(file.kind == kind for file in files)), None)
     if manager is None:
         raise ConfigError(
             "there is no configuration of Patroni, repmgr or Pgpool-II to run", file=paths[0], hint=TRANSLATE
@@ -35,7 +42,7 @@ def place(paths: Sequence[str]) -> Stack:
             stack.names |= dict.fromkeys(names if remote([address]) else (), address)
     site.stated |= stack.names
     learn_addresses(site)
-    managers[manager](site)
+    _MANAGERS[manager](site)
     place_proxies(site)
     for name in [*(name for names in backends(site) for name in names), *site.stated]:
         if (known := site.find(name)) and re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):

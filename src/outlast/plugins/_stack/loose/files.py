@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -114,6 +115,16 @@ def gather(stack: Stack, paths: Sequence[str]) -> list[LooseFile]:
         if loose.kind or not _OWN_FILE.search(loose.code):
             found.setdefault(os.path.realpath(path), loose)
     return [found[path] for path in sorted(found)]
+
+
+def kinds_in(paths: Sequence[str]) -> Iterator[str]:
+    """Yield the format of each file, skipping templates and whatever else cannot be read."""
+    for given in paths:
+        with suppress(ConfigError, OSError):
+            for path, root in _listed([given]):
+                with suppress(ConfigError, OSError):
+                    if file := read_file(Stack(given), path, root):
+                        yield _kind(LooseFile(file))
 
 
 def _listed(paths: Sequence[str]) -> Iterator[tuple[Path, Path]]:
