@@ -18,7 +18,8 @@ from outlast.experiments.campaigns.executor import LocalExecutor
 from outlast.experiments.simulated.search import BatchExecutor
 from outlast.history.assessment import Assessment
 from outlast.hosts.state import new_run_folder
-from outlast.plugins.postgres.assessed import read_subject
+from outlast.plugins._stack.assessed import read_assessed
+from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.units import parse_duration_s
 
 
@@ -29,6 +30,7 @@ def assess(
     budget: str | float = "10m",
     simulate: bool = True,
     seed: int | None = None,
+    translate: bool = False,
     **settings: object,
 ) -> Assessment:
     """Find a cluster's weaknesses, reproduce them in labs, and verify a fix, as ``outlast assess`` does.
@@ -43,6 +45,7 @@ def assess(
         budget: The maximum time to spend.
         simulate: Whether a simulation proposes further drills.
         seed: A seed that repeats the random choices of an earlier assessment.
+        translate: Test Outlast's own translation of your files instead of running them as written.
         settings: Cluster settings to override, such as ``nodes=3`` or ``sync="on"``.
 
     Raises:
@@ -62,9 +65,10 @@ def assess(
     options = {"--rto": rto, "--rpo": rpo, "--budget": budget, "--seed": chosen_seed}
     words = [word for name, value in options.items() if value is not None for word in (name, str(value))]
     words += [word for text in texts for word in ("--set", text)] + ([] if simulate else ["--no-simulate"])
+    words += ["--translate"] * translate
 
     async def run() -> Assessment:
-        subject = await read_subject(names, settings=texts)
+        subject = await read_assessed(names, ImportOptions(settings=tuple(texts)), translate=translate)
         request = AssessmentRequest(
             spec=subject.spec,
             seed=chosen_seed,

@@ -67,7 +67,27 @@ def load_clusters(
 
     The arguments are those of load_cluster. Raises ConfigError.
     """
-    return _clusters(_find(source, "preset", PRESETS), source, overrides, needs)
+    try:
+        return _clusters(_find(source, "preset", PRESETS), source, overrides, needs)
+    except ConfigError:
+        if not _is_managers_file(source):
+            raise
+    return _clusters(
+        Document({"files": FilePath(source).name}, {(): Place(str(source))}), source, overrides, needs
+    )
+
+
+def _is_managers_file(source: str | FilePath) -> bool:
+    """Return whether a file is a cluster manager's own configuration."""
+    from outlast.config.importers.base import Source  # here, like the next: most commands import nothing
+    from outlast.config.importers.registry import importer_of
+
+    try:
+        read = Source.read(str(source))
+        is_ours = re.search(r"(?m)^\W*(system|nodes|files)\W* *[:=]", read.text)
+        return not is_ours and importer_of(read, None).name in Registry("systems")
+    except ConfigError:
+        return False
 
 
 def _clusters(
@@ -94,6 +114,7 @@ def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[Clu
         str(source) not in PRESETS
         and not _is_bare_system(source)
         and not os.path.isdir(source)  # noqa: PTH112
+        and (FilePath(source).suffix in _SUFFIXES or not _is_managers_file(source))
         and any(scope_of(key) == "drill" for key in read_document(FilePath(source)).data)
     )
     return load_drill(source, split_overrides(overrides)[1]) if is_drill else load_clusters(source, overrides)

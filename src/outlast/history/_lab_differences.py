@@ -12,6 +12,8 @@ from outlast.history.wording import plural
 ACCEPT_OPTION: Final = "--accept-differences"
 ENTIRE_FILE: Final = "this configuration"
 """``yours`` of a difference that concerns no particular setting."""
+LAB_GAP: Final = "lab_gap"
+"""The note of a run that names something that the user's files need and its lab lacked, such as a script."""
 _PLACES_MAX: Final = 3
 
 

@@ -67,6 +67,8 @@ class FaultRecord:
     ending_evidence: str = ""
     permanent: bool = False
     """Whether the drill said ``heal: never``, so that it stayed through the final read."""
+    left_down: tuple[str, ...] = ()
+    """The targets whose server stayed down after the healing, because only an operator would start it."""
 
     @property
     def end_ns(self) -> int | None:
@@ -80,8 +82,10 @@ class FaultRecord:
 
 
 def excused_nodes(faults: Iterable[FaultRecord]) -> frozenset[str]:
-    """Return the members that need not be back at the end of a run, because a fault on them is never healed."""
-    return frozenset(target for fault in faults if fault.permanent for target in fault.targets)
+    """Return the members that need not be back at the end of a run, because they are never healed or started."""
+    return frozenset(
+        name for fault in faults for name in (fault.targets if fault.permanent else fault.left_down)
+    )
 
 
 def means(details: Mapping[str, JSON]) -> tuple[str, ...]:

@@ -102,6 +102,7 @@ class FaultReport:
     ending: str = ""
     ending_evidence: str = ""
     permanent: bool = False
+    left_down: tuple[str, ...] = ()
 
     @property
     def when(self) -> str:
@@ -383,6 +384,7 @@ def _fault(fault: FaultRecord, history: History) -> FaultReport:
         fault.ending,
         fault.ending_evidence,
         fault.permanent,
+        fault.left_down,
     )
 
 

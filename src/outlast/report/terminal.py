@@ -169,6 +169,10 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
             out.field(statement.label, statement.text, "" if statement.is_measured else "dim")
         else:
             out.field(statement.label, f"{statement.text} [{verdict.upper()}]", VERDICT_STYLES[verdict])
+    if down := dict.fromkeys(name for fault in run.faults for name in fault.left_down):
+        out.field(
+            "Not tested", f"the return of {', '.join(down)}, whose server stays down until an operator acts"
+        )
     for check in summary.other_problems:
         if check.name == DIFFERENCES_CHECK:  # they have their own section
             continue

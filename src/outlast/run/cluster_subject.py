@@ -117,15 +117,28 @@ class ClusterSubject(Subject):
         self.cluster = lookup.reload(self.cluster)  # a node may have been added, or removed, under load
         self.observer.look_closely()
         timeout_s = timeout_s or unscaled(self.prepared.drill.recovery_s)
+        faults = await self._with_left_down(faults)
         rejoin_s, trouble = await recover(self.cluster, timeout_s, faults)
         if not trouble:
             await _seen_following(self.observer, faults)
         return rejoin_s, trouble
 
+    async def _with_left_down(self, faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
+        """Mark the targets that wait for an operator, unless the drill acts as one or limits the time to rejoin."""
+        drill, awaits_operator = self.prepared.drill, getattr(self.cluster, "_awaits_operator", None)
+        if awaits_operator is None or "rejoin_s" in drill.checks or any(one.action for one in drill.timeline):
+            return tuple(faults)
+        hit = {name for fault in faults if not fault.permanent for name in fault.targets}
+        down = {
+            one.name for one in self.cluster.spec.nodes if one.name in hit and await awaits_operator(one.name)
+        }
+        return tuple(replace(fault, left_down=tuple(sorted(down & set(fault.targets)))) for fault in faults)
+
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
         """Read everything back, judge the history and store the run."""
         record = replace(
             record,
+            faults=await self._with_left_down(record.faults),
             observations=tuple(self.observer.observations),
             routed=tuple(self.load.routed),
             lateness=self.watch.lateness(self.fault_late_s, self.observer.look_s),

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.checkers._lab_differences import difference_findings
+from outlast.checkers._lab_differences import difference_findings, unless_lacking
 from outlast.checkers.availability.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast.checkers.definition import LIMITS, definition_of
@@ -28,6 +28,7 @@ from outlast.config import DrillSpec, to_document
 from outlast.config.stored import stored_nodes
 from outlast.errors import ClusterError
 from outlast.history._connections import read_attempts
+from outlast.history._lab_differences import LAB_GAP
 from outlast.history.changes import read_changes
 from outlast.history.differences import DIFFERENCES
 from outlast.history.fast_forward import FAST_FORWARD
@@ -166,7 +167,7 @@ async def conclude(
     document = RunDocument(
         name=drill.name,
         system=cluster.spec.system,
-        profile=cluster.spec.profile,
+        profile="" if cluster.spec.traits.runs_user_files else cluster.spec.profile,
         seed=request.seed,
         replay=request.replay,
         started=start.started,
@@ -246,6 +247,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
         else excused(each, history.lateness, history.faults, history.start_ns, history, model_s)
         for each in (diagnostician.explained(finding, history) for finding in findings)
     ]
+    judged = [unless_lacking(each, document.cluster, document.notes.get(LAB_GAP)) for each in judged]
     return judged if planned.verdict is Verdict.PASS else [*judged, diagnostician.explained(planned, history)]
 
 

@@ -177,6 +177,14 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return why the settings stop writes on purpose for as long as this drill's faults last, or ""."""
         return ""
 
+    def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec | None:
+        """Return the cluster with a remedy, or None if ``--set`` applies it. Raises UnavailableError."""
+        return None
+
+    def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
+        """Return the cluster whose simulation proposes drills for this one."""
+        return spec
+
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """Return why the cluster cannot be simulated, or None if ``simulator`` works."""
         return f"{spec.system} does not support simulation"

@@ -60,6 +60,10 @@ class ReplicasEqual:
             )
         read = {content.node for content in final.contents}
         left_out = ", ".join(sorted(_observed(history, final) - read))
+        is_permanent = any(fault.permanent for fault in history.faults)
+        if len(final.contents) < 2 and left_out and not is_permanent:
+            summary = f"only {final.primary} is in service; {left_out} needs an operator and was not compared"
+            return Finding(self.name, Verdict.PASS, summary, limit=True)
         if len(final.contents) < 2 and left_out:
             summary = (
                 f"cannot compare the nodes, because the fault on {left_out} is never healed; set replicas_equal: "
@@ -85,7 +89,8 @@ class ReplicasEqual:
         rows = sum(final.contents[0].row_counts.values())
         said = f"{len(final.contents)} nodes have the same {plural(rows, 'row')}"
         said += f" at {format_lsn(final.lsn)}" if final.lsn else ""
-        said += f"; {left_out} could not be compared (heal: never)" if left_out else ""
+        reason = "heal: never" if is_permanent else "it needs an operator"
+        said += f"; {left_out} could not be compared ({reason})" if left_out else ""
         return Finding(self.name, Verdict.PASS, said, value=True, limit=True)
 
 

@@ -34,7 +34,8 @@ from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Ass
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.experiments.simulated.search import BatchExecutor
 from outlast.hosts.state import new_run_folder
-from outlast.plugins.postgres.assessed import read_subject
+from outlast.plugins._stack.assessed import read_assessed
+from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.html.write import check_page_file
 from outlast.report.literal import literal_text
 
@@ -53,7 +54,7 @@ class AssessOptions(RunOptions):
     format_: str | None = None
     executor: str = LOCAL
     jobs: int | None = None
-    as_written: bool = False
+    translate: bool = False
 
 
 @click.command()
@@ -85,9 +86,9 @@ class AssessOptions(RunOptions):
         help="Skip the simulation; test only the standard failures and known weaknesses.",
     ),
     click.option(
-        "--as-written",
+        "--translate",
         is_flag=True,
-        help="Run the files unchanged on sealed hosts instead of translating them.",
+        help="Test Outlast's own translation of the files instead of running them as written.",
     ),
     click.option(
         "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to this HTML file."
@@ -130,15 +131,8 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         )
     objectives = read_objectives(options.rto, options.rpo)
     _check_outputs(sources, options)
-    subject = await read_subject(
-        sources,
-        settings=options.overrides(),
-        system=options.system,
-        nodes=options.nodes,
-        cluster=options.cluster,
-        format_=options.format_,
-        as_written=options.as_written,
-    )
+    stated = ImportOptions(options.system, options.nodes, options.cluster, options.overrides())
+    subject = await read_assessed(sources, stated, format_=options.format_, translate=options.translate)
     request = AssessmentRequest(
         spec=subject.spec,
         seed=options.seed,
@@ -200,7 +194,7 @@ def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
         ("--cluster", options.cluster),
         ("--format", options.format_),
     )
-    flags = ["--no-simulate"] * options.no_simulate + ["--as-written"] * options.as_written
+    flags = ["--no-simulate"] * options.no_simulate + ["--translate"] * options.translate
     return redacted_command(["outlast", "assess", *sources, *stated, *flags, *options.words()])
 
 

@@ -31,7 +31,11 @@ def headline(view: ClusterView, cluster: Cluster) -> str:
     state = "healthy" if view.ready else f"not healthy: {view.missing}"
     if view.paused:
         state += "; automatic failover is paused (run 'outlast resume' to turn it back on)"
-    pace = "" if is_external(cluster.spec) else f"profile {cluster.spec.profile}, "
+    pace = (
+        ""
+        if is_external(cluster.spec) or cluster.spec.traits.runs_user_files
+        else f"profile {cluster.spec.profile}, "
+    )
     return f"{cluster.lab.name}: {cluster.spec.system}, {pace}{state}"
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from outlast.cli._differences import warn_of_differences
 from outlast.cli.options import (
     RunOptions,
     bin_option,
@@ -80,6 +81,7 @@ def validate(file: str, options: ValidateOptions) -> None:
             check_dataset(spec)
             if illegal := spec_refusal(spec):
                 raise ConfigError(illegal, file=file)
+        warn_of_differences(loaded)
         described = {
             "kind": "cluster",
             "clusters": [{"name": spec.name, "system": spec.system} for spec in loaded],

@@ -179,7 +179,8 @@ class Assessor:
 
     def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
         if (texts := setting_texts(settings)) not in self._remedied_specs:
-            self._remedied_specs[texts] = load_cluster(self._store / "cluster.yaml", texts)
+            own = system(self._spec.system)._remedied(self._spec, settings)
+            self._remedied_specs[texts] = own or load_cluster(self._store / "cluster.yaml", texts)
         return under_remedy(experiment, self._remedied_specs[texts], self._request.objectives.rto_s)
 
     @property
@@ -198,18 +199,16 @@ class Assessor:
 
     async def _simulate(self, executor: Executor) -> None:
         """Simulate before the first lab starts: a search keeps every core busy, which would spoil real timings."""
-        request = self._request
+        request, spec = self._request, system(self._spec.system)._simulated(self._spec)
         spare_s = self._left_s - self._estimates.of(self._cases[0].experiment) - WIND_DOWN_S
         seconds = min(request.budget_s * SIMULATED_SHARE, spare_s / suspects.OVERRUN)
-        reason = (
-            suspects.obstacle(self._spec, seconds) if request.simulate else "the simulation was turned off"
-        )
+        reason = suspects.obstacle(spec, seconds) if request.simulate else "the simulation was turned off"
         self._proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]
         if reason:
             return
         self._report(f"simulating for {seconds:.0f} s")
         standard = [case.experiment.failure for case in self._cases]
-        self._proposals = await suspects.propose(self._spec, standard, executor, seconds, request.seed)
+        self._proposals = await suspects.propose(spec, standard, executor, seconds, request.seed)
         if effort := self._proposals.effort:
             self._report(
                 f"simulated {effort.scenarios:,} scenarios; suspects: {len(self._proposals.suspects)}"

@@ -13,10 +13,10 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.clusters.lookup import write_spec
-from outlast.history._lab_differences import LabDifference
+from outlast.history._lab_differences import LAB_GAP, LabDifference
 from outlast.history._server_names import note_servers
 from outlast.history.cluster_logs import LOG_RULES
-from outlast.plugins._stack import faults, hosts
+from outlast.plugins._stack import faults, hosts, rejoin
 from outlast.plugins._stack.facts import MANAGERS
 from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
 from outlast.plugins._stack.section import ROUTE, facts_of
@@ -66,12 +66,13 @@ class StackCluster(ProbedServers):
 
     waits = staticmethod(waits)
     _config_files = ("files/*",)
+    _awaits_operator = rejoin.awaits_operator
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
         self.credentials = credentials.load(lab.folder)
         self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
-        self._run_notes: Mapping[str, JSON] = {LOG_RULES: self.facts["manager"]}
+        self._run_notes: Mapping[str, JSON] = {LOG_RULES: self.facts["manager"], LAB_GAP: self.facts["gap"]}
         self._ways: dict[str, tuple[str, int]] = {}
         self._recordings: Path | None = None
 
@@ -164,7 +165,8 @@ class StackCluster(ProbedServers):
         host = self.lab.hosts[node]
         has_booted = await hosts.boot(host)
         for mark in list(host.folder.glob(f"{faults.SIGNALLED}/*")):
-            if not has_booted:
+            is_server = mark.name == self.facts["hosts"][node]["units"].get("postgres")
+            if not has_booted and not (is_server and await rejoin.is_replaced_primary(self, node)):
                 await hosts.run_on(host, "timeout", "2", "systemctl", "start", mark.name)
             mark.unlink(missing_ok=True)
 

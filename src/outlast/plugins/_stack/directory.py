@@ -8,6 +8,7 @@ from ipaddress import IPv4Interface
 from pathlib import Path
 from typing import Final
 
+from outlast.config.snapshot import ACTIVE_SNAPSHOT
 from outlast.plugins._stack.model import CLIENT, LIVE_SETTINGS, HostFile, Stack, StackHost
 from outlast.sdk import At, ConfigError, Source
 
@@ -131,5 +132,7 @@ def read_file(stack: Stack, path: Path, root: Path) -> HostFile | None:
             content = opened.read(BYTES_MAX + 1)
     except OSError as error:
         raise ConfigError(f"cannot read the file: {error.strerror}", file=str(path)) from None
+    if snapshot := ACTIVE_SNAPSHOT.get():
+        content = snapshot.content(str(path)) or content
     # Copies often lose their modes, so the lab does not test them.
     return HostFile(content, str(path), content.startswith((b"#!", b"\x7fELF")) or os.access(path, os.X_OK))

@@ -7,11 +7,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from outlast.plugins._stack.facts import dynamic_settings, is_on, number
-from outlast.plugins._stack.reader import read_stack
+from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import facts_of
+from outlast.plugins._stack.translation import model_of
 from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, step
 from outlast.plugins.postgres.replication_mode import stated_mode
 from outlast.sdk import ClusterSpec, FailureMode, UntestedItem
+from outlast.systems.registry import system
 
 
 class StackFailures(FailureCatalog):
@@ -21,7 +23,7 @@ class StackFailures(FailureCatalog):
         self._facts = facts_of(spec)
         self.restarts_postgres = self._has_patroni = self._facts["manager"] == "patroni"
         self._can_switch = self._has_patroni or self._facts["manager"] == "repmgr"
-        dynamic, mode = dynamic_settings(read_stack(self._facts["files"])), stated_mode(spec)
+        dynamic, mode = dynamic_settings(stack_of(spec)), stated_mode(spec)
         self._ttl_s, self._loop_s, self._retry_s = (
             math.ceil(number(dynamic.get(key), default))
             for key, default in (("ttl", 30), ("loop_wait", 10), ("retry_timeout", 10))
@@ -68,8 +70,11 @@ class StackFailures(FailureCatalog):
             yield self.survived(f"{host.name}-power-off", f"{host.name} loses power", off)
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield none: they depend on parameters that only a translation knows."""
-        yield from ()
+        """Yield the known weaknesses of the settings, as far as the importers read them."""
+        model = model_of(self.spec)
+        for one in system(model.system).failures(model) if model else ():
+            if one.origin == "weakness" and not any(entry.action for entry in one.drill.timeline):
+                yield replace(one, drill=replace(one.drill, route=self.route))
 
     def failures(self) -> Iterator[FailureMode]:
         """Leave out the switchover of a manager that has no command for it."""
@@ -89,7 +94,11 @@ class StackFailures(FailureCatalog):
             "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
             "the lab's hosts allow everything",
         )
-        yield UntestedItem(
-            "Known weaknesses of your settings, and fixes", "assess the cluster file from outlast import"
-        )
+        if model_of(self.spec) is None:
+            yield UntestedItem("Known weaknesses of your settings", "Outlast cannot import these files")
+        if not self._has_patroni:
+            yield UntestedItem(
+                "Bringing back a node whose PostgreSQL stays down",
+                "write your runbook as a drill with the action command",
+            )
         yield from super().untested()

@@ -76,6 +76,7 @@ class Stack:
         client: The address of the workload's host; None for a free one beside the first host.
         live_settings: See ``LIVE_SETTINGS``.
         differences: What was supplied, and what the lab cannot run.
+        gaps: Those differences that may make the cluster fail in the lab alone.
     """
 
     origin: str
@@ -84,6 +85,7 @@ class Stack:
     client: IPv4Interface | None = None
     live_settings: HostFile | None = None
     differences: list[LabDifference] = field(default_factory=list)
+    gaps: list[LabDifference] = field(default_factory=list)
 
     def address_of(self, name: str) -> str:
         """Return the address that a name has in the lab. Anything else is returned unchanged."""

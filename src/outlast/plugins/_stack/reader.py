@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any, Final
@@ -17,7 +17,8 @@ from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
 from outlast.plugins._stack.model import Stack
-from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts
+from outlast.plugins._stack.patches import patched
+from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
 from outlast.plugins._stack.services import STORES, dig, note_units, running, supply_units
 from outlast.sdk import ClusterSpec, ConfigError
 
@@ -29,14 +30,22 @@ _NOT_SHOWN: Final = (
 )
 
 
-def read_stack(paths: Sequence[str]) -> Stack:
-    """Return the hosts that files or a directory describe. Raises ConfigError."""
-    if len(paths) == 1 and has_hosts(paths[0]):
-        stack = read_directory(paths[0])
-        read_saved_differences(stack)
-    else:
-        stack = place(paths)
+def stack_of(spec: ClusterSpec) -> Stack:
+    """Return a cluster's hosts. Raises ConfigError."""
+    return read_stack(facts_of(spec)["files"], facts_of(spec)["patch"])
+
+
+def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> Stack:
+    """Return the hosts that files or a directory describe, with some diffs applied. Raises ConfigError."""
+    with patched(patch or {}).active():
+        if len(paths) == 1 and has_hosts(paths[0]):
+            stack = read_directory(paths[0])
+            read_saved_differences(stack)
+        else:
+            stack = place(paths)
+    known = len(stack.differences)
     note_gaps(stack)
+    stack.gaps += [one for one in stack.differences[known:] if one.decisive]
     for host in stack.hosts:
         supply_units(host)
     if not running(stack, "patroni", "postgres"):
@@ -106,9 +115,9 @@ def clusters_in(document: Document) -> tuple[ClusterSpec]:
     return (validate(ClusterSpec, Document(described | stated, document.places)),)
 
 
-def describe(paths: Sequence[str]) -> dict[str, Any]:
+def describe(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> dict[str, Any]:
     """Return the keys of the cluster file that stands for some files."""
-    stack = read_stack(paths)
+    stack = read_stack(paths, patch)
     hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
     members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
     nodes = [name for name, host in hosts.items() if host["port"]]
@@ -122,6 +131,8 @@ def describe(paths: Sequence[str]) -> dict[str, Any]:
     )
     section = StackFacts(
         files=[str(Path(path).absolute()) for path in paths],
+        patch=dict(patch or {}),
+        gap=next((f"{Path(one.place).name}: {one.yours}" for one in stack.gaps), ""),
         digest=stack.digest(),
         manager=facts.manager_of(stack),
         entry=entry_of(stack) + f" dbname={alias}" * (alias != database),

@@ -12,6 +12,11 @@ from outlast.config.traits import SystemTraits
 
 SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
+SETTABLE: Final = (
+    *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows"),
+    *("ports", "ports_if_free", "differences", "accept_differences"),
+)
+"""The keys of a cluster file that the user's files do not decide."""
 TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)
 STACK: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
     "stack",
@@ -38,6 +43,8 @@ class StackFacts(TypedDict):
     """The section's keys. The user may set only ``entry``.
 
     Attributes:
+        patch: A diff for some of the files, which the lab's copies get. It holds an assessment's fix.
+        gap: The first thing that the files need and the lab lacks, or "".
         manager: The system whose log rules apply.
         entry: A connection string without a user or a database.
         names: The address of each name.
@@ -45,6 +52,8 @@ class StackFacts(TypedDict):
     """
 
     files: list[str]
+    patch: dict[str, str]
+    gap: str
     digest: str
     manager: str
     entry: str

@@ -5,11 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from outlast.plugins._stack.guest.units import Unit, command, enabled_units, load_unit, split
-from outlast.plugins._stack.model import Stack, StackHost
+from outlast.plugins._stack.guest.units import BY_HAND, Unit, command, enabled_units, load_unit, split
+from outlast.plugins._stack.model import FIRST_BOOT, HostFile, Stack, StackHost
+from outlast.sdk import Source
 
 STORES: Final = ("etcd", "consul", "zookeeper")
 _RELOAD: Final = "ExecReload=/bin/kill -HUP $MAINPID"
@@ -76,11 +78,16 @@ class HostService:
 
     def yaml(self) -> dict[str, Any]:
         """Return its configuration as YAML. Raises ConfigError."""
-        return dict(self.host.source(self.config).yaml([]).data) if self.config else {}
+        return dict(_parsed(self.host.source(self.config))) if self.config else {}
 
     def settings(self) -> dict[str, str]:
         """Return its ``name = value`` lines, with those of included files. A name follows its ``[section]``."""
         return _settings(self.host, self.config, "", 0)
+
+
+@lru_cache(maxsize=64)
+def _parsed(source: Source) -> Mapping[str, Any]:
+    return source.yaml([]).data
 
 
 def dig(document: object, *path: str) -> Any:
@@ -126,6 +133,21 @@ def supply_units(host: StackHost) -> None:
         "/usr/lib/systemd/system/postgresql.service",
         f"[Unit]\nWants={wanted}\nAfter={wanted}\n[Service]\nType=oneshot\nRemainAfterExit=on\n",
     )
+    started = re.findall(r"(?m)^[^#\n]*\bsystemctl +(?:re)?start +([\w@-]+)", host.text(FIRST_BOOT))
+    at_boot = {service.unit.name for service in services_of(host)} if started else set()
+    start_by_hand(host, *(name for name in started if name not in at_boot))
+    for name in clusters:
+        mode = host.text(f"/etc/postgresql/{name.replace('-', '/', 1)}/start.conf")
+        if re.search(r"(?m)^\s*manual", mode) and all(one.program != "patroni" for one in services_of(host)):
+            start_by_hand(host, f"postgresql@{name}")
+
+
+def start_by_hand(host: StackHost, *units: str) -> None:
+    """Have some services run in a new lab, but not after a reboot."""
+    if names := dict.fromkeys(
+        name.removesuffix(".service") for name in (*host.text(BY_HAND).split(), *units)
+    ):
+        host.files[BY_HAND] = HostFile("".join(f"{name}\n" for name in names).encode())
 
 
 def services_of(host: StackHost) -> list[HostService]:

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import Final
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
@@ -22,16 +21,20 @@ from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
 from outlast.plugins._stack.model import HostFile, Stack
-from outlast.plugins._stack.reader import describe, read_stack
-from outlast.plugins._stack.section import STACK, SYSTEM, facts_of
+from outlast.plugins._stack.reader import describe, stack_of
+from outlast.plugins._stack.section import SETTABLE, STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
+from outlast.plugins._stack.translation import model_of, with_fix
+from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
 from outlast.sdk import (
     ClusterSpec,
     FailureMode,
+    FindingKind,
     Lab,
     ObservedSymptom,
     Progress,
+    Remedy,
     System,
     UnavailableError,
     UntestedItem,
@@ -39,22 +42,8 @@ from outlast.sdk import (
     publish,
 )
 from outlast.systems import credentials
+from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
-
-_SETTABLE: Final = (
-    *(
-        "name",
-        "version",
-        "user",
-        "database",
-        "dataset",
-        "dataset_rows",
-        "sample_rows",
-        "ports",
-        "ports_if_free",
-    ),
-    *("differences", "accept_differences"),
-)
 
 
 class AsWrittenSystem(System[StackCluster]):
@@ -72,11 +61,14 @@ class AsWrittenSystem(System[StackCluster]):
         facts = facts_of(spec)
         if not isinstance(STACK.of(spec).get("files"), list) or not facts["files"]:
             return "specify a directory of your files instead of this system's name"
-        written, stated = to_document(ClusterSpec(**describe(facts["files"]))), to_document(spec)
+        patch = facts.get("patch")
+        if not isinstance(patch, dict) or not all(isinstance(diff, str) for diff in patch.values()):
+            return "stack.patch cannot be set; edit the files"
+        written, stated = to_document(ClusterSpec(**describe(facts["files"], patch))), to_document(spec)
         own = dict(written.pop("stack"))  # type: ignore[arg-type]
         if own["digest"] != facts.get("digest"):
             return f"{facts['files'][0]} has changed since it was read; run the command again"
-        changed = [key for key, value in written.items() if key not in _SETTABLE and stated[key] != value]
+        changed = [key for key, value in written.items() if key not in SETTABLE and stated[key] != value]
         changed += [
             f"stack.{key}" for key, value in facts.items() if key != "entry" and own.get(key) != value
         ]
@@ -95,7 +87,7 @@ class AsWrittenSystem(System[StackCluster]):
             return (
                 "sealed hosts require x86-64 or ARM64, and a distribution whose programs are all below /usr"
             )
-        stack = read_stack(facts_of(spec)["files"])
+        stack = stack_of(spec)
         try:
             programs.require_programs(stack)
             programs.postgres_for(stack, spec.version)
@@ -109,11 +101,12 @@ class AsWrittenSystem(System[StackCluster]):
         check_dataset(spec)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
-        """Record a version of PostgreSQL that the user chose instead of the one in the files."""
-        if self.illegal(spec) or (stated := version_of(read_stack(facts_of(spec)["files"]))) in (
-            None,
-            spec.version,
-        ):
+        """Fetch PostgreSQL if allowed, and record a version that differs from the one in the files."""
+        if self.illegal(spec):
+            return spec
+        if facts_of(spec)["manager"] != "repmgr":  # conda-forge's builds lack its extension
+            await provide_postgres(spec, progress)
+        if (stated := version_of(stack_of(spec))) in (None, spec.version):
             return spec
         chosen = LabDifference(
             file="--set version",
@@ -131,13 +124,30 @@ class AsWrittenSystem(System[StackCluster]):
         """Return what an assessment leaves out."""
         return tuple(StackFailures(spec).untested())
 
+    def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
+        """Return the manager's remedies."""
+        return system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()
+
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Say that no fix was looked for, which does not mean that there is none."""
-        return "Outlast tries no fixes on files that run as written. Edit them, and assess them again."
+        """Return the manager's advice, unless the run has found a cause, which comes with its own."""
+        if (model := model_of(spec)) is None:
+            return "Outlast looked for no fix, because it cannot import these files."
+        is_general = symptom.causes and symptom.kind in (FindingKind.NO_REJOIN, FindingKind.NO_FAILOVER)
+        return "" if is_general else system(model.system).advice(model, symptom)
+
+    def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
+        """Return why strict synchronous replication blocks commits in this drill, or ""."""
+        return system(model.system).intended_wait(model, symptom) if (model := model_of(spec)) else ""
+
+    def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
+        return with_fix(spec, settings)
+
+    def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
+        return model_of(spec) or spec
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """The simulation needs a translation."""
-        return "files that run as written cannot be simulated"
+        return "the simulation requires a cluster file from outlast import"
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Publish each PostgreSQL."""
@@ -151,7 +161,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
         """Make the hosts, and return once the cluster is healthy and takes writes at its entry point."""
-        stack = read_stack(facts_of(spec)["files"])
+        stack = stack_of(spec)
         postgres = programs.postgres_for(stack, spec.version)
         passfile = _supply_passwords(lab, spec, stack).passfile
         await hosts.make_hosts(lab, stack, postgres)

@@ -18,10 +18,13 @@ from outlast.hosts.agent import syscalls
 from outlast.plugins._stack.guest import commands, journal, processes
 from outlast.plugins._stack.guest.client import CONTROL
 from outlast.plugins._stack.guest.manager import ServiceManager
+from outlast.plugins._stack.guest.units import BY_HAND
 
 SETTINGS: Final = "/etc/outlast/init.json"
 INSTALLED: Final = "/etc/outlast/installed"
 """Until this file exists, Outlast starts the services, in the order of a first installation."""
+BOOTED: Final = "run/outlast/booted"
+"""Exists once the services of this boot have started or failed."""
 _WATCHDOG: Final = Path("/dev/watchdog")
 
 
@@ -56,9 +59,16 @@ async def _serve(settings: InitSettings) -> None:
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(journal.serve_syslog())
         tasks.create_task(journal.follow_files(settings["logs"]))
-        tasks.create_task(manager.start(["ssh", *(manager.enabled() if Path(INSTALLED).exists() else ())]))
+        tasks.create_task(_start_services(manager))
         while True:
             tasks.create_task(_answer(manager, (await loop.sock_accept(listener))[0]))
+
+
+async def _start_services(manager: ServiceManager) -> None:
+    by_hand = Path(BY_HAND).read_text().split() if Path(BY_HAND).exists() else ()
+    await manager.start(["ssh", *(manager.enabled() if Path(INSTALLED).exists() else ())], without=by_hand)
+    with contextlib.suppress(OSError):
+        Path("/", BOOTED).touch()
 
 
 async def _readable(connection: socket.socket) -> None:

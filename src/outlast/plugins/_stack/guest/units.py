@@ -11,6 +11,8 @@ from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
 UNIT_DIRECTORIES: Final = ("/etc/systemd/system", "/usr/lib/systemd/system")
+BY_HAND: Final = "/etc/outlast/started-by-hand"
+"""Lists the services that run, but that a reboot does not start."""
 _SECONDS: Final = {"ms": 0.001, "msec": 0.001, "m": 60, "min": 60, "minutes": 60, "h": 3600, "d": 86400}
 
 
@@ -65,7 +67,7 @@ class Unit:
 def split(line: str) -> list[str]:
     """Split a line into its arguments, even if a quote is not closed."""
     try:
-        return shlex.split(line)
+        return shlex.split(line) if re.search(r"""['"\\]""", line) else line.split()  # shlex is slow
     except ValueError:
         return line.split()
 
@@ -95,7 +97,7 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
         PurePosixPath(path).name: path
         for place in reversed(places)
         for path in known
-        if fnmatchcase(path, f"{place}.d/*.conf")
+        if path.startswith(f"{place}.d/") and path.endswith(".conf")
     }
     specifiers = {
         "%": "%",
@@ -125,7 +127,7 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
 
 
 def enabled_units(paths: Iterable[str], read: Callable[[str], str]) -> list[str]:
-    """Return the services that presets and ``.wants`` directories enable."""
+    """Return the services that presets and ``.wants`` directories enable, and those started by hand."""
     decided: dict[str, bool] = {}
     for path in sorted(paths):
         if fnmatchcase(path, "/etc/systemd/system/*.target.wants/*.service"):
@@ -133,4 +135,5 @@ def enabled_units(paths: Iterable[str], read: Callable[[str], str]) -> list[str]
         elif fnmatchcase(path, "/etc/systemd/system-preset/*.preset"):
             for verb, name in re.findall(r"^\s*(enable|disable)\s+(\S+)\.service", read(path), re.MULTILINE):
                 decided.setdefault(name, verb == "enable")
+    decided |= dict.fromkeys(read(BY_HAND).split(), True)
     return [name for name, is_enabled in decided.items() if is_enabled]

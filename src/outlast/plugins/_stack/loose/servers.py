@@ -11,6 +11,7 @@ from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.proxies import backends, numbered
 from outlast.plugins._stack.loose.site import PASSWORD, LooseSite, remote, swapped
 from outlast.plugins._stack.model import FIRST_BOOT, StackHost
+from outlast.plugins._stack.services import start_by_hand
 from outlast.plugins.postgres.importers.conf_file import connection_options, version_in
 
 
@@ -171,13 +172,13 @@ class _ServerSetup:
             "one that does not restart PostgreSQL",
         )
         # This decides whether a former primary comes back as a second one.
+        if "auto" not in code_of(host.text(f"{self.directory}/start.conf")):
+            start_by_hand(host, name)
         if not host.matching("*/start.conf"):
             site.note(
-                file, "no file says whether PostgreSQL starts at boot", "it does in the lab", decisive=True
-            )
-        elif "auto" not in code_of(host.text(f"{self.directory}/start.conf")):
-            site.note(
-                file, "start.conf keeps PostgreSQL from starting at boot", "the lab starts it", decisive=True
+                file,
+                "no file says whether PostgreSQL starts at boot",
+                "it stays down in the lab, so the return of a failed node is not tested",
             )
         self.start = f"sudo systemctl start {quote(name)}"
         if not any(one.path.name.endswith("pgpass") for one in site.files):

@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING
 from outlast.clusters import lookup
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, read_document
-from outlast.config.loader import FORMATS, PRESETS, load_cluster
+from outlast.config.loader import FORMATS, PRESETS, _clusters
 from outlast.errors import ConfigError
-from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins.postgres.importers._other_files import find_files
 from outlast.plugins.postgres.importers._other_files import format_of as format_of
 
@@ -46,8 +45,8 @@ def attached_by(argument: str) -> AttachedSpec | None:
 
 
 def is_described(argument: str) -> bool:
-    """Return whether an argument is meant as a preset, a cluster file or a directory of hosts. Refuses a drill."""
-    if argument in PRESETS or not os.path.exists(argument) or has_hosts(argument):
+    """Return whether an argument is meant as a preset or a cluster file. Refuses a drill."""
+    if argument in PRESETS or not os.path.exists(argument):
         return True
     document = _document(argument)
     if document is None:
@@ -60,7 +59,7 @@ def is_described(argument: str) -> bool:
             hint=f"run it with `outlast drill {argument}`",
         )
     try:
-        load_cluster(argument)
+        _clusters(document, argument, (), None)
     except ConfigError:
         is_known = all(map(ClusterSpec.has_setting, keys)) or any(key in FORMATS for key in keys)
         return "system" in keys or (format_of(argument) is None and (is_known or "nodes" in keys))

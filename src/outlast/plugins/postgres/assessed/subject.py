@@ -7,13 +7,12 @@ from dataclasses import dataclass, replace
 
 from outlast.config._imported import require_own_manager
 from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, Place
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, Source
 from outlast.config.importers.importer import Importer
 from outlast.config.importers.registry import IMPORTERS
-from outlast.config.loader import PRESETS, _clusters, load_cluster
-from outlast.config.snapshot import FileSnapshot
+from outlast.config.loader import PRESETS, load_cluster
+from outlast.config.snapshot import ACTIVE_SNAPSHOT, FileSnapshot
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
 from outlast.plugins.postgres.assessed.arguments import attached_by, expanded, format_of, is_described
@@ -52,7 +51,6 @@ async def read_subject(
     nodes: int | None = None,
     cluster: str | None = None,
     format_: str | None = None,
-    as_written: bool = False,
 ) -> AssessedCluster:
     """Return the cluster that a preset, a cluster file, the user's own files or an attached cluster describe.
 
@@ -62,7 +60,6 @@ async def read_subject(
         sources: The arguments.
         settings: ``KEY=VALUE`` overrides of the cluster, which include ``--profile`` and ``--bin``.
         system: As in ``outlast import``, like nodes, cluster and format_.
-        as_written: Run loose files on sealed hosts, as a directory of hosts always is.
 
     Raises:
         ConfigError: A source or an option is invalid, or the cluster's manager is unknown.
@@ -72,11 +69,6 @@ async def read_subject(
         raise ConfigError(
             "no cluster was specified", hint="specify configuration files, a preset or an attached cluster"
         )
-    if as_written:
-        if system or nodes or cluster or format_:
-            raise ConfigError("--as-written cannot be combined with --system, --nodes, --cluster or --format")
-        (spec,) = _clusters(Document({"files": list(sources)}, {(): Place(".")}), "", settings, None)
-        return AssessedCluster(spec, (), tuple(sources), lambda _settings: ())
     options = ImportOptions(system, nodes, cluster, tuple(settings))
     attached = {source: found for source in sources if (found := attached_by(source))}
     if len(attached) > 1:
@@ -136,7 +128,7 @@ def _imported(
         stated = replace(options, settings=tuple(settings))
         return import_files(files, ThisMachine(), format_=format_, options=stated, more=live)
 
-    snapshot, names = FileSnapshot(), [*(source.file for _, source in live), *files]
+    snapshot, names = ACTIVE_SNAPSHOT.get() or FileSnapshot(), [*(source.file for _, source in live), *files]
     with snapshot.active():
         imported = read(options.settings)
         editors = _editors(snapshot, dict.fromkeys(expanded(files)[0], format_) if format_ else {})

@@ -1,0 +1,86 @@
+"""Reads the arguments of ``outlast assess``. The programs' own files run as written, and all else is translated."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from outlast.config.document import Document, Place
+from outlast.config.loader import PRESETS, _clusters
+from outlast.config.overrides import parse_override
+from outlast.history.assessment import ConfigChange
+from outlast.plugins._stack.directory import has_hosts
+from outlast.plugins._stack.loose import holds_own_files
+from outlast.plugins._stack.reader import read_stack
+from outlast.plugins._stack.section import SETTABLE, SYSTEM
+from outlast.plugins._stack.translation import translation_of
+from outlast.plugins.postgres.assessed.arguments import attached_by, is_described
+from outlast.plugins.postgres.assessed.subject import AssessedCluster, read_subject
+from outlast.plugins.postgres.importers.evidence import ImportOptions
+from outlast.sdk import ClusterSpec, ConfigError
+
+
+async def read_assessed(
+    sources: Sequence[str], options: ImportOptions, *, format_: str | None = None, translate: bool = False
+) -> AssessedCluster:
+    """Return the cluster to assess. Raises as ``read_subject`` does."""
+    is_directory, reason = len(sources) == 1 and has_hosts(sources[0]), ""
+    if not translate and (is_directory or _are_own_files(sources)):
+        reason = _translation_reason(sources, options, format_)
+        if reason and is_directory:
+            raise ConfigError(reason, file=sources[0], hint="edit the files instead, or add --translate")
+        if not reason:
+            (spec,) = _clusters(
+                Document({"files": list(sources)}, {(): Place(".")}), "", options.settings, None
+            )
+            return _as_written(spec, sources)
+    subject = await read_subject(
+        sources,
+        settings=options.settings,
+        system=options.system,
+        nodes=options.nodes,
+        cluster=options.cluster,
+        format_=format_,
+    )
+    if subject.spec.system == SYSTEM:  # a cluster file that lists the files
+        if translate:
+            raise ConfigError("--translate requires the files themselves", file=sources[0])
+        return _as_written(subject.spec, sources)
+    warnings = [f"your files are translated instead of run as written: {reason}"] if reason else []
+    return replace(subject, warnings=(*warnings, *subject.warnings))
+
+
+def _are_own_files(sources: Sequence[str]) -> bool:
+    if any(source in PRESETS or attached_by(source) for source in sources):
+        return False
+    return not (len(sources) == 1 and is_described(sources[0])) and holds_own_files(sources)
+
+
+def _translation_reason(sources: Sequence[str], options: ImportOptions, format_: str | None) -> str:
+    """Return why only a translation can do what the user asks, or ""."""
+    stated = {
+        "--system": options.system,
+        "--nodes": options.nodes,
+        "--cluster": options.cluster,
+        "--format": format_,
+    }
+    keys = (parse_override(text).path[0] for text in options.settings)
+    named = [name for name, value in stated.items() if value]
+    named += [f"the setting {key}" for key in keys if key not in (*SETTABLE, "stack")]
+    if named:
+        return f"{named[0]} applies only to a translation"
+    try:
+        read_stack(sources)
+    except ConfigError as error:
+        if has_hosts(sources[0]):
+            raise
+        return error.message
+    return ""
+
+
+def _as_written(spec: ClusterSpec, sources: Sequence[str]) -> AssessedCluster:
+    def changes(settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+        translation = translation_of(spec)
+        return translation.changes(settings) if translation else ()
+
+    return AssessedCluster(spec, (), tuple(sources), changes)

@@ -1,0 +1,34 @@
+"""Applies the diffs that an assessment prints to copies of the user's files, in memory."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.config.snapshot import FileSnapshot
+from outlast.sdk import ConfigError
+
+_HUNK: Final = re.compile(rb"(?m)^@@ -(\d+),(\d+) .*\n((?:[-+ \\].*\n)*)")
+_HUNK_LINE: Final = re.compile(rb"([-+ ])(.*)(?:\n\\ .*\n|(\n))")
+
+
+def patched(diffs: Mapping[str, str]) -> FileSnapshot:
+    """Return the files, by path, with their diffs applied. Raises ConfigError."""
+    snapshot = FileSnapshot()
+    for file, diff in diffs.items():
+        try:
+            lines = Path(file).read_bytes().splitlines(keepends=True)
+        except OSError as error:
+            raise ConfigError(f"cannot read the file: {error.strerror}", file=file) from None
+        for number, count, body in reversed(_HUNK.findall(diff.encode())):
+            first, marked = int(number) - bool(int(count)), _HUNK_LINE.findall(body)
+            old, new = ([text + end for mark, text, end in marked if mark != other] for other in (b"+", b"-"))
+            if lines[first : first + len(old)] != old:
+                raise ConfigError(
+                    "the fix no longer applies", file=file, line=first + 1, hint="assess it again"
+                )
+            lines[first : first + len(old)] = new
+        snapshot.add(file, b"".join(lines))
+    return snapshot

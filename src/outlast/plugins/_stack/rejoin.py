@@ -1,0 +1,41 @@
+"""Under repmgr and Pgpool-II, a stopped server stays stopped until an operator brings it back."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.plugins._stack.guest.init import BOOTED
+from outlast.plugins._stack.guest.units import BY_HAND
+from outlast.plugins._stack.hosts import root_of, run_on
+from outlast.plugins._stack.section import facts_of
+from outlast.sdk import Cluster, OutlastError, wait_for
+
+_BOOT_S: Final = 90.0
+
+
+async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
+    """Return whether starting a stopped server would give the cluster a second primary."""
+    facts = facts_of(cluster.spec)["hosts"][node]
+    if "postgres" not in facts["units"] or "patroni" in facts["units"]:
+        return False
+    is_standby = (root_of(cluster.lab, node) / facts["data"].lstrip("/") / "standby.signal").exists()
+    return not is_standby and await cluster.primary() not in (None, node)
+
+
+async def awaits_operator(cluster: Cluster, node: str) -> bool:
+    """Return whether a node's PostgreSQL is down, and nothing in its files is meant to start it."""
+    units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
+    if "postgres" not in units or "patroni" in units or not host.is_on:
+        return False
+
+    async def booting() -> str:
+        return "" if (root_of(cluster.lab, node) / BOOTED).exists() else "its services are starting"
+
+    try:
+        await wait_for(booting, _BOOT_S, f"{node} to boot")
+        by_hand = (await run_on(host, "cat", BY_HAND)).stdout.split()
+    except (OutlastError, TimeoutError):
+        return False
+    if await cluster.process_ids(node, "postgres"):
+        return False
+    return bool({"postgresql", units["postgres"]} & set(by_hand)) or await is_replaced_primary(cluster, node)
