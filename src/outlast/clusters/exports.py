@@ -57,6 +57,11 @@ def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
         spec: The cluster.
         metrics: Whether services serve metrics to Prometheus, which not every build of them can.
     """
+    if spec.traits.runs_user_files:
+        raise UnavailableError(
+            "there is nothing to export, because this cluster runs your own files as written",
+            hint="to read a file of a running lab, run: outlast exec HOST -- cat PATH",
+        )
     if spec.tls:
         raise UnavailableError(
             "cannot export a cluster with tls=on: its certificates are generated for each lab",

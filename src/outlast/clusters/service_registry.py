@@ -13,6 +13,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.hosts.base import Lab
+from outlast.systems._sealed_hosts import SHUTDOWN_S, HasSealedHosts
 from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Refreshable, Service
@@ -120,6 +121,13 @@ async def start_member(cluster: Cluster, name: str) -> None:
         await kind.start(cluster, service)
 
 
+async def _start_on_request(cluster: Cluster, name: str) -> None:
+    """Start a member because the user asks for that, even if the cluster itself has stopped it."""
+    await (
+        cluster.start_services(name) if isinstance(cluster, HasSealedHosts) else start_member(cluster, name)
+    )
+
+
 async def restart_member(cluster: Cluster, name: str) -> None:
     """End all that runs on a member's host in order, start it again, and wait until it is healthy.
 
@@ -136,13 +144,15 @@ async def restart_member(cluster: Cluster, name: str) -> None:
     async def runs() -> str:
         return f"processes still running: {len(left)}" if (left := await running()) else ""
 
+    if isinstance(cluster, HasSealedHosts):
+        await cluster.stop_services(name, SHUTDOWN_S)
     await host.signal(signal.SIGTERM, pids=await running())
     try:
         await wait_for(runs, STOP_TIMEOUT_S, f"{name} to exit")
     except ClusterError:
         await host.signal(signal.SIGKILL, pids=await running())
         await wait_for(runs, STOP_TIMEOUT_S, f"{name} to exit")
-    await start_member(cluster, name)
+    await _start_on_request(cluster, name)
 
     async def ill() -> str:
         shown = (await with_services(cluster)).node(name)

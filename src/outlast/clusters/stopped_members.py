@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from outlast.clusters.service_registry import process_ids, process_names, service_of, start_member
 from outlast.systems import maintenance, operator_log
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, OperatedByHand
 from outlast.systems.registry import system
 
@@ -27,6 +28,8 @@ async def _stopped(cluster: Cluster, member: str) -> list[str]:
         return []
     names = process_names(cluster, member)
     is_managed = service_of(cluster, member) is None and not isinstance(cluster, OperatedByHand)
-    if is_managed and len(names) > 1 and system(cluster.spec.system).manager_starts_server:
+    if isinstance(cluster, HasSealedHosts):
+        names = tuple(cluster.services(member))
+    elif is_managed and len(names) > 1 and system(cluster.spec.system).manager_starts_server:
         names = names[:1]  # the manager, which starts the rest itself
     return [name for name in names if not await process_ids(cluster, member, name)]

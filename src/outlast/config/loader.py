@@ -125,7 +125,8 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
     if needs is not None and needs.settings:
         imported = _cluster(document, overrides, None) if document.data.get("differences") else None
         for key, value in needs.settings.items():
-            document = document.with_value((key,), value, Place(NEEDS_PLACE))
+            if imported is None or not _has_already(imported, key, value):
+                document = document.with_value((key,), value, Place(NEEDS_PLACE))
         if imported is not None:
             return with_replacements(imported, _cluster(document, overrides, None), "the drill")
     document = apply_overrides(document, overrides, has_setting=ClusterSpec.has_setting, what="cluster")
@@ -136,6 +137,12 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
         shipped = [name for name in ports if document.place(("ports", name)).file.startswith(_PRESET)]
         document = document.with_value(("ports_if_free",), list(shipped), document.place(("ports",)))
     return validate(ClusterSpec, document)
+
+
+def _has_already(spec: ClusterSpec, key: str, value: JsonValue) -> bool:
+    """Return whether a cluster of the user's own files meets a need of a drill. Each of its hosts has a disk."""
+    counts = {"nodes": len(spec.nodes), "dcs": len(spec.dcs)}
+    return spec.traits.runs_user_files and (key == "disks" or (key, value) in counts.items())
 
 
 def load_drill(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:

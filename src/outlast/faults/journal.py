@@ -23,6 +23,7 @@ from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Lab
 from outlast.pace import scaled_deadline_ns
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 from outlast.systems.operator_log import restrictions_in
 from outlast.systems.safety import adapted
@@ -104,7 +105,7 @@ async def inject(
         await kind.act(cluster, entry.injection)
     except (OutlastError, OSError, asyncio.CancelledError) as error:
         try:
-            await kind.heal(cluster, entry.injection)
+            await _undo(kind, cluster, entry.injection)
         except (OutlastError, OSError) as worse:
             failure = NotHealedError(
                 f"{error}; healing the fault also failed: {worse}", hint="run `outlast heal` to try again"
@@ -126,7 +127,9 @@ async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
     left = tuple(target for target in injection.targets if target in cluster.lab.hosts)
     stopped = restrictions_in(cluster.lab.folder).stopped if kind.mechanism is Mechanism.SQL else []
     kind = adapted(kind, cluster)
-    await kind.heal(cluster, replace(injection, targets=tuple(name for name in left if name not in stopped)))
+    await _undo(
+        kind, cluster, replace(injection, targets=tuple(name for name in left if name not in stopped))
+    )
     for part in (replace(injection, targets=(name,)) for name in left if name in stopped):
         try:
             await kind.heal(cluster, part)
@@ -134,6 +137,12 @@ async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
             if not is_server_away(error):
                 raise
             note(cluster.lab, part)
+
+
+async def _undo(kind: Fault, cluster: Cluster, injection: Injection) -> None:
+    if isinstance(cluster, HasSealedHosts):
+        await cluster.before_healing(injection)
+    await kind.heal(cluster, injection)
 
 
 def is_server_away(error: Exception) -> bool:

@@ -12,6 +12,7 @@ from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError
 from outlast.history.history import JSON
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
 
 
@@ -63,7 +64,9 @@ async def _resolve_one(
         case "monitor":
             return _some((cluster.monitor_node,) if isinstance(cluster, HasMonitor) else (), target)
         case "dcs-leader":
-            leader = await cluster.dcs_leader() if isinstance(cluster, HasConsensus) else None
+            leader = (
+                await cluster.dcs_leader() if isinstance(cluster, HasConsensus | HasSealedHosts) else None
+            )
             return _some((leader,) if leader else (), target)
     view = await cluster.view()
     if target == "primary":

@@ -21,7 +21,7 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
 from outlast.clusters import lookup
-from outlast.clusters.service_registry import start_member
+from outlast.clusters.service_registry import _start_on_request
 from outlast.config.document import parse_value
 from outlast.config.target_lists import join_targets
 from outlast.errors import ConfigError, HostError
@@ -31,6 +31,7 @@ from outlast.faults.base import Injection, with_defaults
 from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
 from outlast.history.history import means
+from outlast.pace import scaled, unscaled
 from outlast.run.injections import Injections
 from outlast.systems.base import Cluster
 from outlast.systems.safety import Reservable, adapted, in_use
@@ -134,19 +135,26 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
 
     This also starts every stopped server whose host is powered on, regardless of why it stopped.
     """
-    cluster = lookup.attach(lab, lookup.LOOK)
-    healed, failed = await (
-        _recover(cluster) if isinstance(cluster, Reservable) else journal.heal_all(cluster)
-    )
-    for failure in failed:
-        from outlast.cli.console import ERR
+    from outlast.cli.console import ERR, Reporter  # here: inject starts faster without it
 
+    if click.get_current_context().get_parameter_source("wait") is not click.core.ParameterSource.DEFAULT:
+        wait = unscaled(wait)  # the user's own limit is not extended on a busy machine
+    cluster = lookup.attach(lab, lookup.LOOK)
+    with Reporter("heal", quiet=as_json) as progress:
+        progress("healing the faults")
+        healed, failed = await (
+            _recover(cluster) if isinstance(cluster, Reservable) else journal.heal_all(cluster)
+        )
+        whole_s = None
+        if not failed:
+            for member in cluster.spec.members():
+                host = cluster.lab.hosts.get(member.name)
+                if host is not None and host.is_on:
+                    await _start_on_request(cluster, member.name)
+            progress(f"waiting up to {scaled(wait):g} s for a healthy cluster")
+            whole_s = round(await wait_until_ready(cluster, wait), 3)
+    for failure in failed:
         ERR.print(f"NOT HEALED: {failure}", style="bold red", markup=False)
-    for member in () if failed else cluster.spec.members():
-        host = cluster.lab.hosts.get(member.name)
-        if host is not None and host.is_on:
-            await start_member(cluster, member.name)
-    whole_s = None if failed else round(await wait_until_ready(cluster, wait), 3)
     if as_json:
         done: list[JSON] = [
             {"fault": injection.fault, "targets": list(injection.targets)} for injection in healed

@@ -16,12 +16,13 @@ from outlast.cli.output import asynchronous, print_json, say
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lookup
 from outlast.clusters import operation as operate
-from outlast.clusters.service_registry import start_member, with_services
+from outlast.clusters.service_registry import _start_on_request, with_services
 from outlast.errors import ClusterError
 from outlast.faults import journal
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.run.injections import Injections
+from outlast.systems._sealed_hosts import SHUTDOWN_S, HasSealedHosts
 from outlast.systems.base import Cluster, Maintainable
 from outlast.systems.wait import wait_for
 
@@ -55,6 +56,8 @@ async def stop(nodes: tuple[str, ...], lab: str | None, as_json: bool) -> None:
                 continue
             progress(node)
             params = with_defaults(kind, {"dcs": False})
+            if isinstance(cluster, HasSealedHosts):
+                params |= {"whole_host": True, "stop_s": SHUTDOWN_S}
             await Injections(cluster, probes=False).inject(kind, (node,), params, random.Random(0))
     _print_done(cluster, "stopped", nodes, start_ns, as_json)
 
@@ -83,7 +86,7 @@ async def start_nodes(nodes: tuple[str, ...], lab: str | None, as_json: bool) ->
             for entry in _stops(cluster, node):
                 await journal.heal(fault(STOP), cluster, entry.injection)
                 entry.remove()
-            await start_member(cluster, node)
+            await _start_on_request(cluster, node)
         await wait_for(
             lambda: _unhealthy(cluster, nodes), HEALTHY_TIMEOUT_S, f"{', '.join(nodes)} to be healthy"
         )

@@ -134,6 +134,10 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
     if len(stores) == 1 and directory_with("run.json", stores[0]) is None:
         begun = directory_with(LIVE_FILE, stores[0])
         if begun is not None and (live := read_live(begun)) is not None:
+            if html_file is not None:
+                ERR.print(
+                    f"{html_file} was not written: only a finished run has an HTML report", markup=False
+                )
             return report_unfinished(begun, live, as_json)
     folders = [find_store(store) for store in stores]
     runs = [load_run(folder) for folder in folders]

@@ -23,6 +23,7 @@ from outlast.faults.process.process_signal import has_manager
 from outlast.faults.registry import fault
 from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasMonitor
+from outlast.systems.safety import adapted
 
 Schedule = tuple[TimelineEntry, ...]
 
@@ -75,7 +76,8 @@ class FaultSpace:
                 at_s=FIRST_S, fault=choice.fault, on=choice.on, heal=failover_s, params=dict(choice.params)
             )
             for choice in choices
-            if fits(choice, spec) and fault(choice.fault).unavailable_reason(cluster) is None
+            if fits(choice, spec)
+            and adapted(fault(choice.fault), cluster).unavailable_reason(cluster) is None
         )
         name = own_workload(spec)
         workload = WorkloadSpec(name=name, clients=ClientsSpec(follow=4, pinned=True), rate_per_s=100.0)

@@ -13,6 +13,7 @@ from outlast.faults.scope import Scope
 from outlast.files import exclusive_lock
 from outlast.history.history import JSON
 from outlast.hosts.base import Ability, Disk
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 from outlast.systems.registry import system
 
@@ -38,7 +39,7 @@ class DiskFault(Fault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Only nodes have disks."""
-        for target in targets:
+        for target in () if isinstance(cluster, HasSealedHosts) else targets:
             disk_of(cluster, target)
         return Injection(self.name, targets, params)
 

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING, Final
 
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, End, Fault, Injection, Param, number
-from outlast.faults.disk.disk_fault import DiskFault, disk_of, volumes_of
+from outlast.faults.disk.disk_fault import DiskFault, volumes_of
 from outlast.faults.host.host_state import bring_back
 from outlast.history.history import JSON, Ending
 from outlast.moved import moved_names
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 
 BALLAST: Final = ".ballast"
@@ -30,6 +31,10 @@ class DiskFull(DiskFault):
         Param("left_bytes", 0, "bytes", "free space to leave on the disk"),
         Param("disk", "data", "", "disk to fill: data, or wal for the disk that holds pg_wal"),
     )
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Needs disks, or hosts that have a file system of their own."""
+        return None if isinstance(cluster, HasSealedHosts) else super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse a negative size and an unknown disk."""
@@ -58,7 +63,7 @@ class DiskFull(DiskFault):
         """The file that takes the room is gone, or the server has made room on a disk that had none."""
         (target,) = injection.targets
         folder = _folder(cluster, injection, target)
-        if disk_of(cluster, target).is_stopped:
+        if (disk := cluster.lab.hosts[target].disk) and disk.is_stopped:
             return None
         if not (folder / BALLAST).exists():
             return End(Ending.LEAKED, f"the file that filled the disk of {target} was deleted")
@@ -70,14 +75,15 @@ class DiskFull(DiskFault):
         """Give the room back, so that a loss of power right after does not take it again; start what gave up."""
         for target in injection.targets:
             (_folder(cluster, injection, target) / BALLAST).unlink(missing_ok=True)
-            disk = disk_of(cluster, target)
-            if not disk.is_stopped:
+            if (disk := cluster.lab.hosts[target].disk) and not disk.is_stopped:
                 await disk.sync()
         await bring_back(cluster, injection.targets)
 
 
 def _folder(cluster: Cluster, injection: Injection, target: str) -> Path:
     """Return the top folder of the disk that is to be filled."""
+    if isinstance(cluster, HasSealedHosts):
+        return cluster.root_of(target)
     if volume := volumes_of(cluster, target).get(str(injection.params.get("disk"))):
         return cluster.lab.folder / volume
     return cluster.lab.hosts[target].folder

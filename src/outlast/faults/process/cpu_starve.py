@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from outlast.errors import ConfigError
@@ -16,6 +16,7 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 
 SAMPLES: Final = 25
@@ -55,6 +56,15 @@ class CpuStarve(AgentFault):
             raise ConfigError("share_percent must be below 100")
         return ["throttle", str(share), str(number(params, "period_ms", 10) / 1000)]
 
+    def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
+        """Add the names of the processes to slow down, unless that is all of them."""
+        return [*self.words(params), *self._names(cluster)]
+
+    def _names(self, cluster: Cluster) -> Sequence[str]:
+        if self._dcs and isinstance(cluster, HasSealedHosts):
+            return cluster.command_names(cluster.dcs_program())
+        return ()
+
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse what the agent cannot be started with."""
         self.words(params)
@@ -68,7 +78,7 @@ class CpuStarve(AgentFault):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Sample who is stopped."""
         wanted = 1 - number(injection.params, "share_percent") / 100
-        evidence = []
+        evidence, names = [], self._names(cluster)
         for target in injection.targets:
             stopped = seen = 0
             for _sample in range(SAMPLES):
@@ -76,6 +86,7 @@ class CpuStarve(AgentFault):
                     process
                     for process in await cluster.lab.hosts[target].processes()
                     if process.pid != 1 and process.state != "Z" and not process.name.startswith("fault:")
+                    if not names or process.name in names
                 ]
                 stopped += sum(process.state in "Tt" for process in processes)
                 seen += len(processes)

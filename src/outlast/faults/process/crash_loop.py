@@ -11,6 +11,7 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
 from outlast.faults.process.agent_fault import AgentFault, agents
 from outlast.faults.process.process_signal import check_process, find, process_name
 from outlast.history.history import JSON
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, Killable
 from outlast.systems.registry import system
 
@@ -47,9 +48,12 @@ class CrashLoop(AgentFault):
         *start, process = self.words(params)
         kind = system(cluster.spec.system)
         program = kind.parent_processes.get(process, process)
+        extent = "tree" if program == process else "parent"
+        if isinstance(cluster, HasSealedHosts):
+            return [*start, ",".join(cluster.command_names(program)), "", extent]
         if program not in kind.pid_files:
             return [*start, process]
-        return [*start, program, kind.pid_files[program], "tree" if program == process else "parent"]
+        return [*start, program, kind.pid_files[program], extent]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse what the agent cannot be started with."""
@@ -83,6 +87,8 @@ class CrashLoop(AgentFault):
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             alive = {process.pid for process in await host.processes() if process.state != "Z"}
+            if isinstance(cluster, HasSealedHosts) and not pids_of(injection, "pids", target):
+                return Effect(False, f"{injection.params['process']} was not running on {target}")
             spared = alive.intersection(pids_of(injection, "pids", target))
             if spared:
                 return Effect(

@@ -45,13 +45,13 @@ def crash_loop() -> int:
     """Kill a program again and again.
 
     argv: period in seconds, the program's name, and optionally its pid file and ``tree`` or ``parent``. With a pid
-    file only that process is killed, and with ``tree`` also its children.
+    file only that process is killed, and with ``tree`` also its children. Without one, commas separate several names.
     """
-    period_s, process, by_pid_file = float(sys.argv[1]), sys.argv[2], sys.argv[3:]
+    period_s, process = float(sys.argv[1]), sys.argv[2]
+    pid_file, extent = sys.argv[3:] or ("", "tree")
     while True:
         processes = _processes()
-        if by_pid_file:
-            pid_file, extent = by_pid_file
+        if pid_file:
             try:
                 master = int(Path(pid_file).read_text().split("\n", 1)[0])
             except (OSError, ValueError):
@@ -63,7 +63,10 @@ def crash_loop() -> int:
                 if name == process and (pid == master or (parent == master and extent == "tree"))
             ]
         else:
-            doomed = [pid for pid, (_parent, name, _state) in processes.items() if name == process]
+            parents = {
+                pid: parent for pid, (parent, name, _state) in processes.items() if name in process.split(",")
+            }
+            doomed = [pid for pid, parent in parents.items() if extent == "tree" or parent not in parents]
         for pid in doomed:
             send_signal(pid, signal.SIGKILL)
         if doomed:
@@ -72,17 +75,17 @@ def crash_loop() -> int:
 
 
 def throttle() -> int:
-    """argv: share of the time in which the host's programs may run, period in seconds.
+    """argv: share of the time in which the host's programs may run, period in seconds, and optionally their names.
 
     Never lets anything go on that another had stopped.
     """
-    share, period_s = float(sys.argv[1]), float(sys.argv[2])
+    share, period_s, names = float(sys.argv[1]), float(sys.argv[2]), sys.argv[3:]
     held: set[int] = set()
     signal.signal(signal.SIGTERM, exit_cleanly)
     try:
         while True:
             for pid, (_parent, name, state) in _processes().items():
-                if state not in "TtZX" and not name.startswith("fault:"):
+                if state not in "TtZX" and not name.startswith("fault:") and (not names or name in names):
                     held.add(pid)
                     send_signal(pid, signal.SIGSTOP)
             time.sleep(period_s * (1 - share))

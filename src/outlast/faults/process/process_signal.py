@@ -19,6 +19,7 @@ from outlast.faults.probes import pause_ended
 from outlast.history.history import JSON, Ending
 from outlast.history.wording import plural
 from outlast.moved import moved_names
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, Killable
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Service
@@ -152,6 +153,8 @@ def check_process(cluster: Cluster, node: str, process: str) -> None:
 
 def has_manager(cluster: Cluster, node: str) -> bool:
     """Return whether a host has a manager: a process that its system names before the server."""
+    if isinstance(cluster, HasSealedHosts):
+        return cluster.has_manager(node)
     kind = _service_kind(cluster, node)
     return len(process_names(cluster, node)) > 1 and not (kind is not None and kind.processes)
 

@@ -54,8 +54,12 @@ class StopAll(Fault):
         """Note all that runs on the targets, the members of the DCS last."""
         dcs = [member.name for member in cluster.spec.dcs] if flag(params, "dcs") else []
         everyone = (*targets, *(name for name in dcs if name not in targets))
-        pids: dict[str, JSON] = {name: list(await _all_pids(cluster, name)) for name in everyone}
+        pids: dict[str, JSON] = {name: list(await self._pids(cluster, name, params)) for name in everyone}
         return Injection(self.name, everyone, params, {"pids": pids})
+
+    async def _pids(self, cluster: Cluster, host: str, params: Mapping[str, JSON]) -> list[int]:
+        """Return the processes of a host that must end."""
+        return await _all_pids(cluster, host)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Stop the nodes together, then the DCS. Raises ClusterError when they do not end in time."""
@@ -77,7 +81,7 @@ class StopAll(Fault):
         """None of those that ran is left, and nobody has taken their place."""
         count = 0
         for name in injection.targets:
-            left = await _all_pids(cluster, name)
+            left = await self._pids(cluster, name, injection.params)
             if left:
                 return Effect(False, f"{name}: {plural(len(left), 'process', 'processes')} still running")
             count += len(pids_of(injection, "pids", name))
@@ -88,7 +92,7 @@ class StopAll(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Nothing may start before the fault is healed."""
         (target,) = injection.targets
-        left = await _all_pids(cluster, target)
+        left = await self._pids(cluster, target, injection.params)
         return (
             End(Ending.LEAKED, f"{plural(len(left), 'process', 'processes')} running on {target}")
             if left

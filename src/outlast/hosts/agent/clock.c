@@ -24,7 +24,7 @@ static int (*machine)(clockid_t, struct timespec *);
 __attribute__((constructor)) static void load(void)
 {
     const char *path = getenv("OUTLAST_CLOCK");
-    int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = open(path ? path : "/etc/outlast/clock", O_RDONLY | O_CLOEXEC); /* the latter on a sealed host */
     machine = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
     if (fd < 0)
         return;

@@ -197,15 +197,22 @@ class HostMemory:
 
 def _on_machine(namespace: str, pids: Iterable[int]) -> list[int]:
     """Return what pids of a pid namespace (``pid:[…]``) are on the machine, those that live. O(its processes)."""
-    outside = {}
-    for entry in Path("/proc").iterdir():
-        if not entry.name.isdecimal():
-            continue
-        with contextlib.suppress(OSError, StopIteration):
+    children: dict[int, list[list[int]]] = {}
+    family: list[list[int]] = []  # of each process, its pids from the outermost namespace to its own
+    for entry in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError, KeyError):
+            status = dict(
+                line.partition(":")[::2]
+                for line in (entry / "status").read_text(errors="replace").splitlines()
+            )
+            ids = [int(pid) for pid in status["NSpid"].split()]
             if str((entry / "ns/pid").readlink()) == namespace:
-                lines = (entry / "status").read_text().splitlines()
-                inside = next(line for line in lines if line.startswith("NSpid:"))
-                outside[int(inside.split()[-1])] = int(entry.name)
+                family.append(ids)
+            else:
+                children.setdefault(int(status["PPid"]), []).append(ids)
+    for ids in family:  # grows while it is walked, by the processes of nested namespaces
+        family += children.get(ids[0], [])
+    outside = {ids[len(family[0]) - 1]: ids[0] for ids in family}
     return [outside[pid] for pid in pids if pid in outside]
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections.abc import Coroutine, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -16,10 +17,11 @@ from outlast.clusters.lookup import write_spec
 from outlast.history._lab_differences import LAB_GAP, LabDifference
 from outlast.history._server_names import note_servers
 from outlast.history.cluster_logs import LOG_RULES
+from outlast.hosts.base import Completed
 from outlast.plugins._stack import faults, hosts, rejoin
-from outlast.plugins._stack.facts import MANAGERS
+from outlast.plugins._stack.control import HostControl
 from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
-from outlast.plugins._stack.section import ROUTE, facts_of
+from outlast.plugins._stack.section import ROUTE
 from outlast.plugins.postgres.servers import views
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import (
@@ -41,13 +43,13 @@ from outlast.sdk import (
     ClusterView,
     DrillSpec,
     Fault,
-    HostError,
     Lab,
     NodeSpec,
     NodeView,
     OutageModel,
     Role,
     RouteView,
+    StalledError,
     WorkerConfig,
     scaled,
     wait_for,
@@ -57,11 +59,10 @@ from outlast.systems.wait import accepted
 from outlast.workloads.config import CLIENT_HOST
 
 PROBE_S: Final = 2.0
-MOVE_S: Final = 90.0
-_COMMANDS: Final = {"zookeeper": ("java",), "postgres": ("postgres", "postmaster")}
+COMMAND_S: Final = 90.0
 
 
-class StackCluster(ProbedServers):
+class StackCluster(HostControl, ProbedServers):
     """The hosts of a stack, under any manager."""
 
     waits = staticmethod(waits)
@@ -69,7 +70,7 @@ class StackCluster(ProbedServers):
     _awaits_operator = rejoin.awaits_operator
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
-        self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
+        super().__init__(lab, spec)
         self.credentials = credentials.load(lab.folder)
         self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
         self._run_notes: Mapping[str, JSON] = {LOG_RULES: self.facts["manager"], LAB_GAP: self.facts["gap"]}
@@ -160,36 +161,40 @@ class StackCluster(ProbedServers):
         """Return the node that accepts writes; of several, the one on the newest timeline."""
         return (await self.view()).primary
 
-    async def start_node(self, node: str) -> None:
-        """Boot a host, or start the units that a fault has signalled. A unit may wait for its peers; this does not."""
-        host = self.lab.hosts[node]
-        has_booted = await hosts.boot(host)
-        for mark in list(host.folder.glob(f"{faults.SIGNALLED}/*")):
-            is_server = mark.name == self.facts["hosts"][node]["units"].get("postgres")
-            if not has_booted and not (is_server and await rejoin.is_replaced_primary(self, node)):
-                await hosts.run_on(host, "timeout", "2", "systemctl", "start", mark.name)
-            mark.unlink(missing_ok=True)
+    async def started_at(self, node: str) -> str | None:
+        """Return when a node's server started, or None if it does not answer."""
+        with contextlib.suppress(psycopg.Error, OSError):
+            async with await self.connect(node) as connection:
+                return str((await views.fetch_within(connection, f"SELECT {_SERVER_START}", PROBE_S))[0][0])
+        return None
 
-    def process_names(self, node: str) -> tuple[str, ...]:
-        """Return a host's programs: the manager first, and PostgreSQL last."""
-        if (host := self.facts["hosts"].get(node)) is None:
-            return ()
-        others = sorted(host["units"].keys() - {*MANAGERS, "postgres"})
-        return (
-            *(name for name in MANAGERS if name in host["units"]),
-            *others,
-            *["postgres"] * bool(host["port"]),
-        )
+    async def restart(self, node: str) -> None:
+        """Run ``patronictl restart``, or restart PostgreSQL's unit."""
+        before, facts = await self.started_at(node), self.facts["hosts"][node]
+        if "patroni" in facts["units"]:
+            members = await self._patronictl(node, "list", "--format", "json")
+            if not (scope := re.search(r'"Cluster": "([^"]+)"', members.stdout)):
+                raise ClusterError(f"patronictl on {node} lists no members: {_summary(members)}")
+            done = await self._patronictl(node, "restart", "--force", scope[1], facts["member"])
+        else:
+            done = await self._run(node, "systemctl", "restart", facts["units"]["postgres"])
 
-    async def process_ids(self, node: str, process: str) -> list[int]:
-        """Return the pids of a program, as the host's agent sees them."""
+        async def unchanged() -> str:
+            is_new = await self.started_at(node) not in (None, before)
+            return "" if is_new else _summary(done) or "no new server answers"
+
+        await wait_for(unchanged, 0 if done.code else 30, f"PostgreSQL on {node} to restart")
+
+    async def _patronictl(self, node: str, *arguments: str) -> Completed:
+        facts = self.facts["hosts"][node]
+        argv = ["patronictl", "-c", facts["config"], *arguments]
+        return await self._run(node, "outlast-with-environment", facts["units"]["patroni"], *argv)
+
+    async def _run(self, node: str, *argv: str) -> Completed:
         try:
-            found = await self.lab.hosts[node].processes()
-        except HostError:
-            return []
-        return [
-            one.pid for one in found if one.name in _COMMANDS.get(process, (process,)) and one.state != "Z"
-        ]
+            return await hosts.run_on(self.lab.hosts[node], *argv, user="postgres", timeout_s=COMMAND_S)
+        except TimeoutError:
+            raise StalledError(f"the command on {node} did not finish within {COMMAND_S:g} s") from None
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return a log for each program."""
@@ -233,8 +238,7 @@ class StackCluster(ProbedServers):
         return faults.adapted(kind)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Refuse the targets that Outlast cannot tell on a stack."""
-        faults.check_targets(drill)
+        """Return the drill: a lab needs no limits."""
         return drill
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
@@ -283,25 +287,24 @@ class SwitchableStack(StackCluster):
         facts = self.facts["hosts"][node]
         if self.facts["manager"] == "patroni":
             candidate = ["--candidate", facts["member"]] if target or verb == "failover" else []
-            argv = ["patronictl", "-c", facts["config"], verb, "--force", *candidate]
+            done = await self._patronictl(node, verb, "--force", *candidate)
         else:
-            argv = [
-                "repmgr",
-                "-f",
-                facts["config"],
-                "standby",
-                verb.replace("failover", "promote"),
-                "--siblings-follow",
-            ]
-        done = await hosts.run_on(self.lab.hosts[node], *argv, user="postgres", timeout_s=MOVE_S)
-        said = " ".join(
-            line for line in (done.stdout + done.stderr).splitlines() if not line.startswith(("|", "+"))
-        )[-400:]
+            action = verb.replace("failover", "promote")
+            done = await self._run(
+                node, "repmgr", "-f", facts["config"], "standby", action, "--siblings-follow"
+            )
 
         async def unmoved() -> str:
-            return f"{argv[0]} on {node}: {said}" if await self.primary() in (None, view.primary) else ""
+            has_moved = await self.primary() not in (None, view.primary)
+            return "" if has_moved else f"{self.facts['manager']} on {node}: {_summary(done)}"
 
         # Both programs wait for the result. The user's own command failed, so that counts against the cluster.
         with accepted():
             await wait_for(unmoved, 0 if done.code else 10, "a new primary")
         return str(await self.primary())
+
+
+def _summary(done: Completed) -> str:
+    """Return the end of a command's output, without tables."""
+    lines = (done.stdout + done.stderr).splitlines()
+    return " ".join(line for line in lines if not line.startswith(("|", "+")))[-400:]

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 import copy
 import random
+import signal
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
 from outlast._secrets import redacted_value, secrets_in
-from outlast.errors import UnsuitableError
+from outlast.faults.host.host_state import bring_back
 from outlast.faults.network.net_partition import NetPartition
 from outlast.faults.operator_commands import Operation
 from outlast.faults.process.dcs import DcsSignal
-from outlast.faults.process.process_signal import ProcessSignal, process_name
+from outlast.faults.process.process_signal import ProcessSignal
+from outlast.faults.process.stop_all import StopAll
 from outlast.net.base import Rule
 from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins._stack.services import STORES
@@ -21,29 +24,29 @@ from outlast.sdk import (
     JSON,
     Cluster,
     ConfigError,
-    DrillSpec,
     Effect,
     Fault,
     Injection,
+    Mechanism,
     Param,
     StalledError,
     number,
 )
 
-SIGNALLED: Final = "signalled"
-_UNSUPPORTED: Final = (
-    *(
-        "bit_flip",
-        "crash_loop",
-        "dcs_slow",
-        "memory_limit",
-        "oom_kill",
-        "postmaster_oom_kill",
-        "stop_all_start_all",
-    ),
-    *("torn_page", "wal_burst", "wal_full", "walreceiver_block"),
+if TYPE_CHECKING:
+    from outlast.plugins._stack.control import HostControl
+
+ENDS_A_PROGRAM: Final = (
+    "process_kill",
+    "process_stop",
+    "dcs_kill",
+    "crash_loop",
+    "oom_kill",
+    "postmaster_oom_kill",
 )
-"""They rely on the paths, process ids or one-program hosts of a generated lab."""
+_UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
+_UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
+"""These rely on the block devices, paths, certificates or backups of a generated lab."""
 
 
 class RunCommand(Operation):
@@ -117,21 +120,37 @@ class RunCommand(Operation):
         return Effect(done, "the command succeeded" if done else "the command did not succeed")
 
 
-class UnitSignal(ProcessSignal):
-    """Notes the unit that it signals. Healing starts only that one, and no other that the cluster has stopped."""
+def _control(cluster: Cluster) -> HostControl:
+    return cast("HostControl", cluster)
+
+
+class Shutdown(StopAll):
+    """Has each host's service manager stop its units. ``outlast stop`` adds the parameter ``whole_host``."""
+
+    def _keeps_dcs(self, cluster: Cluster, host: str, params: Mapping[str, JSON]) -> bool:
+        is_node = any(node.name == host for node in cluster.spec.nodes)
+        return is_node and not params["dcs"] and not params.get("whole_host")
+
+    async def _pids(self, cluster: Cluster, host: str, params: Mapping[str, JSON]) -> list[int]:
+        control, keeps_dcs = _control(cluster), self._keeps_dcs(cluster, host, params)
+        names = [name for name in control.process_names(host) if not (keeps_dcs and name in STORES)]
+        return [pid for name in names for pid in await control.process_ids(host, name)]
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Note the unit, and signal."""
-        for target in injection.targets:
-            name = process_name(cluster, target, str(injection.params["process"])).replace(
-                "postmaster", "postgres"
-            )
-            if unit := facts_of(cluster.spec)["hosts"][target]["units"].get(name):
-                await cluster.lab.hosts[target].put(f"{SIGNALLED}/{unit}", b"")
-        await super().act(cluster, injection)
+        """Stop the hosts together, and the DCS last."""
+        stop, params = _control(cluster).stop_services, injection.params
+        timeout_s = number(params, "stop_s")
+        if not params.get("whole_host"):
+            await asyncio.gather(*(stop(name, timeout_s, keeps_dcs=True) for name in injection.targets))
+        rest = [name for name in injection.targets if not self._keeps_dcs(cluster, name, params)]
+        await asyncio.gather(*(stop(name, timeout_s) for name in rest))
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Start the hosts together. A unit that is still stopping starts once it has stopped."""
+        await asyncio.gather(*(bring_back(cluster, [name]) for name in injection.targets))
 
 
-class SharedHostDcsSignal(DcsSignal, UnitSignal):
+class SharedHostDcsSignal(DcsSignal):
     """Signals only the DCS on a host that runs other programs too, and keeps its unit from restarting it."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -142,25 +161,31 @@ class SharedHostDcsSignal(DcsSignal, UnitSignal):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Find the members' processes."""
-        store = next(
-            name
-            for name in STORES
-            if name in facts_of(cluster.spec)["hosts"][cluster.spec.dcs[0].name]["units"]
-        )
+        store = _control(cluster).dcs_program()
         return await ProcessSignal.prepare(self, cluster, targets, {"process": store}, rng)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Hold the units, and signal."""
         from outlast.plugins._stack.hosts import run_on  # here: listing the faults must stay quick
 
-        for target in injection.targets:
+        for target in injection.targets if self.number is signal.SIGKILL else ():
             unit = facts_of(cluster.spec)["hosts"][target]["units"][str(injection.params["process"])]
-            await run_on(cluster.lab.hosts[target], "systemctl", "outlast-hold", unit)
+            await run_on(cluster.lab.hosts[target], "outlast-hold", unit)
         await super().act(cluster, injection)
 
 
 class OwnPortsPartition(NetPartition):
     """Blocks the ports that the user's programs listen on, where a partition concerns only one program."""
+
+    _listening: tuple[int, ...] = ()
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Ask the DCS for its ports: a unit or a script may set them where Outlast does not read."""
+        if params["kind"] == "dcs-only":
+            self._listening = tuple(sorted(await _control(cluster).dcs_ports()))
+        return await super().prepare(cluster, targets, params, rng)
 
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -168,7 +193,8 @@ class OwnPortsPartition(NetPartition):
         """Return the usual rules with those ports."""
         facts = facts_of(cluster.spec)
         servers = sorted({host["port"] for host in facts["hosts"].values()} - {0})
-        ports = tuple(facts["dcs_ports"] if params["kind"] == "dcs-only" else servers)
+        stores = dict.fromkeys((*self._listening, *facts["dcs_ports"]))
+        ports = tuple(stores if params["kind"] == "dcs-only" else servers)
         return [
             replace(rule, ports=rule.ports and ports) for rule in super().rules(cluster, targets, params, rng)
         ]
@@ -177,27 +203,17 @@ class OwnPortsPartition(NetPartition):
 def adapted(kind: Fault) -> Fault:
     """Return a fault in the form that works on sealed hosts, or one that says why there is none."""
     if isinstance(kind, DcsSignal):
-        return SharedHostDcsSignal(
-            kind.name, kind.about, kind.number, "dcs-member" if kind.on == "dcs-leader" else kind.on
-        )
+        return SharedHostDcsSignal(kind.name, kind.about, kind.number, kind.on)
     if type(kind) is NetPartition:
         return OwnPortsPartition()
-    if type(kind) is ProcessSignal:
-        return UnitSignal(kind.name, kind.about, kind.number)
-    if kind.name in _UNSUPPORTED:
+    if type(kind) is StopAll:
+        return Shutdown()
+    if (
+        kind.name in _UNSUPPORTED
+        or kind.name.startswith("archive_")
+        or kind.mechanism in _UNSUPPORTED_MECHANISMS
+    ):
         kind = copy.copy(kind)
         reason = "it does not support files that run as written; use it on a cluster file from outlast import"
         vars(kind)["unavailable_reason"] = lambda _cluster: reason
     return kind
-
-
-def check_targets(drill: DrillSpec) -> None:
-    """Raise UnsuitableError for the target ``dcs-leader``: Outlast does not log in to the user's DCS."""
-    for index, entry in enumerate(drill.timeline):
-        if "dcs-leader" in (entry.on or ""):
-            raise UnsuitableError(
-                "the leader of your DCS is not known",
-                file=f"drill {drill.name}",
-                key=f"timeline.{index}.on",
-                hint="use dcs-member, dcs-majority or a host's name",
-            )

@@ -9,6 +9,7 @@ from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
 from typing import Final
 
+from outlast.hosts.agent import clocks
 from outlast.hosts.base import Completed
 from outlast.hosts.certificates import Authority
 from outlast.hosts.netns.lab_files import init_pid
@@ -16,7 +17,7 @@ from outlast.hosts.netns.wires import BRIDGE
 from outlast.plugins._stack import programs, roots
 from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.facts import host_facts, statements
-from outlast.plugins._stack.guest import firmware
+from outlast.plugins._stack.guest import firmware, store
 from outlast.plugins._stack.guest.seal import SealPlan
 from outlast.plugins._stack.model import Stack, StackHost
 from outlast.plugins.postgres.builds.install import PostgresInstall
@@ -38,7 +39,7 @@ def root_of(lab: Lab, host: str) -> Path:
 async def run_on(
     host: Host, *argv: str, user: str = "root", timeout_s: float = TIMEOUT_S, stdin: bytes = b""
 ) -> Completed:
-    """Run a command inside a host's seal. Raises TimeoutError or HostError."""
+    """Run a command inside a host's seal, or one of ``guest.commands._enter``. Raises TimeoutError or HostError."""
     program = Program(argv[0], [str(host.folder / "enter"), "-u", user, "--", *argv], "log/commands.log")
     return await host.run(program, timeout_s=timeout_s, stdin=stdin)
 
@@ -47,7 +48,9 @@ async def boot(host: Host) -> bool:
     """Boot a host that is powered on, unless it runs. Return whether it was booted."""
     if any(one.name == FIRMWARE for one in await host.processes()):
         return False
-    await host.spawn(Program(FIRMWARE, [f"{firmware.__name__}:main"], "log/firmware.log", module=True))
+    await host.spawn(
+        Program(FIRMWARE, [f"{firmware.__name__}:main"], "log/firmware.log", module=True, host_time=False)
+    )
     return True
 
 
@@ -93,6 +96,8 @@ async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
         if authority:
             roots.supply_certificates(host, stack, authority)
         await _make_host(lab, host, stack, postgres, routes)
+        if authority:
+            await lab.hosts[host.name].put(store.CERTIFICATE, authority.issue(host.address))
     clients = await lab.add_host(CLIENT_HOST, str(client.ip))
     await _ip(clients, _network("eth0", [client], routes))
     if authority:
@@ -112,10 +117,15 @@ async def _make_host(
     root_of(lab, host.name).symlink_to(os.path.relpath(root.resolve(), "/run"))
     own = StackHost(host.name, host.addresses, host.device, dict(host.files))
     roots.supply_system(own, stack)
-    roots.write_root(root_of(lab, host.name), own, programs.supply_programs(own, postgres))
+    links, visible = programs.supply_programs(own, postgres), programs.visible_paths(postgres)
+    if made.clock:  # not through variables, which pg_ctlcluster clears
+        own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
+        links["/etc/outlast/clock"] = made.folder / clocks.FILE
+        visible += [str(clocks.library()), str(made.folder / clocks.FILE)]
+    roots.write_root(root_of(lab, host.name), own, links)
     plan = SealPlan(
         layers=list(map(str, programs.layers())),
-        visible=programs.visible_paths(postgres),
+        visible=visible,
         own=["/usr/lib/systemd/system", *([data] if data.startswith("/usr/") else [])],
         device=host.device,
         network=_network(host.device, host.addresses, routes),

@@ -14,7 +14,7 @@ SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
 SETTABLE: Final = (
     *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows"),
-    *("ports", "ports_if_free", "differences", "accept_differences"),
+    *("ports", "ports_if_free", "clocks", "differences", "accept_differences"),
 )
 """The keys of a cluster file that the user's files do not decide."""
 TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)

@@ -27,6 +27,9 @@ NAMES: Final = (
     "shutdown",
     "modprobe",
 )
+ENABLED_UNITS: Final = "+enabled"
+FAILED_UNITS: Final = "+failed"
+START_WAIT_S: Final = 2.0
 _OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
 
 
@@ -46,7 +49,9 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
     name, *arguments = argv
     try:
         match name:
-            case "sudo" | "enter":
+            case "enter":
+                return await _enter(manager, arguments, caller)
+            case "sudo":
                 return await _sudo(arguments, caller)
             case "su" | "runuser":
                 return await _su(arguments, caller)
@@ -64,12 +69,47 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
                 return status
             case "modprobe":
                 return 0
-        log("systemd", f"WARNING: {name} was called")
-        power_cycle(reboots=name == "reboot" or "-r" in arguments)
+        return _power_off(manager, name, arguments)
     except getopt.GetoptError as error:
         log(UNSUPPORTED, f"{name}: {error}")
         os.write(caller.streams[2], f"the lab's {name} does not support this: {error}\n".encode())
         return 1
+
+
+async def _enter(manager: ServiceManager, arguments: list[str], caller: Launch) -> int:
+    """Carry out a request of Outlast's, which has the arguments of sudo."""
+    match arguments:
+        case ["-u", _, "--", "outlast-stop", *kept]:
+            return int(not await manager.shut_down(kept))
+        case ["-u", _, "--", "outlast-start", *units]:
+            units += manager.failed() if FAILED_UNITS in units else []
+            job = manager.start_enabled() if ENABLED_UNITS in units else manager.start(units)
+            await asyncio.wait({asyncio.create_task(job)}, timeout=START_WAIT_S)
+            return 0
+        case ["-u", _, "--", "outlast-hold", unit] if service := manager.find(unit):
+            service.is_held = True
+            return 0
+        case ["-u", user, "--", "outlast-with-environment", unit, *argv] if service := manager.find(unit):
+            return await processes.run(argv, replace(caller, user=user, env=service.environment()))
+    return await _sudo(arguments, caller)
+
+
+def _power_off(manager: ServiceManager, name: str, arguments: list[str]) -> int:
+    """Reboot or halt, after stopping the services unless it is forced."""
+    if name == "shutdown" and not {"now", "+0", "0"} & set(arguments):
+        raise getopt.GetoptError("a time other than now")
+    log("systemd", f"WARNING: {name} was called")
+    letters = "".join(one for one in arguments if one.startswith("-") and not one.startswith("--"))
+    reboots = name == "reboot" or "r" in letters or "--reboot" in arguments
+    if "f" in letters or "--force" in arguments:
+        power_cycle(reboots=reboots)
+
+    async def cleanly() -> None:
+        await manager.shut_down()
+        power_cycle(reboots=reboots)
+
+    manager.power_off = manager.power_off or asyncio.create_task(cleanly())
+    return 0
 
 
 def _as(user: str, caller: Launch, *, keeps_environment: bool, logs_in: bool) -> Launch:
@@ -109,7 +149,7 @@ async def _su(arguments: list[str], caller: Launch) -> int:
 async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int, str]:
     verb, *names = [one.removesuffix(".service") for one in arguments if not one.startswith("-")] or [""]
     if verb in ("reboot", "poweroff", "halt"):
-        power_cycle(reboots=verb == "reboot")
+        return _power_off(manager, verb, arguments), ""
     if verb in ("daemon-reload", "reset-failed"):
         manager.reread()
         return 0, ""
@@ -141,8 +181,6 @@ async def _control(manager: ServiceManager, verb: str, name: str) -> tuple[int, 
             parts = filter(None, map(manager.find, manager.dependents(name, "PartOf")))
             worked = any([await one.reload() for one in (service, *parts)])
             worked = worked or (verb != "reload" and await manager.start(await manager.stop(name)))
-        case "outlast-hold":
-            service.is_held = True
         case _:
             raise getopt.GetoptError(verb)
     return (0, "") if worked else (1, f"Job for {name}.service failed.")

@@ -12,7 +12,8 @@ import os
 import signal
 import socket
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -44,6 +45,19 @@ def _unit_files() -> list[str]:
     return [str(path) for one in UNIT_DIRECTORIES for path in Path(one).parent.glob("system*/**/*")]
 
 
+async def _end(left: Callable[[], list[int]], number: int, timeout_s: float | None) -> None:
+    """Signal some processes, and wait until none is left or the time is up."""
+    processes.kill(left(), number)
+    processes.kill(left(), signal.SIGCONT)
+    deadline = time.monotonic() + (timeout_s or float("inf"))
+    while left() and time.monotonic() < deadline:  # noqa: ASYNC110 - not our children
+        await asyncio.sleep(POLL_S)
+
+
+def _starts_after(unit: Unit, other: Unit) -> bool:
+    return unit is not other and (other.name in unit.related("After") or unit.name in other.related("Before"))
+
+
 class _ExitedError(Exception):
     """A command of a unit failed."""
 
@@ -56,7 +70,7 @@ class UnitSupervisor:
 
     def __init__(self, unit: Unit, mark: int) -> None:
         self.unit, self.state, self.pid, self.is_held = unit, "inactive", 0, False
-        self._mark, self._log = mark, log_name(unit.name)
+        self.mark, self._log = mark, log_name(unit.name)
         self._task: asyncio.Task[None] | None = None
         self._started: asyncio.Future[bool] = asyncio.Future()
         self._ready = asyncio.Event()
@@ -91,6 +105,10 @@ class UnitSupervisor:
                 await self._run("ExecReload")
                 return True
         return False
+
+    def environment(self) -> dict[str, str]:
+        """Return the variables that its unit sets."""
+        return self.unit.environment(_read)
 
     def _notified(self) -> None:
         if b"READY=1" in self._notices.recv(4096):
@@ -171,7 +189,7 @@ class UnitSupervisor:
 
     async def _daemon(self) -> int:
         """Return the main process of a forking service, or 0 if none is left."""
-        while pids := processes.marked(self._mark):
+        while pids := processes.marked(self.mark):
             if not self.unit.get("PIDFile"):
                 return pids[0]
             stated = _read(str(Path("/run", self.unit.get("PIDFile")))).split()[:1]
@@ -182,7 +200,7 @@ class UnitSupervisor:
 
     def _launch(self, key: str, line: str) -> tuple[list[str], processes.Launch]:
         unit = self.unit
-        env = unit.environment(_read) | ({"MAINPID": str(self.pid)} if self.pid else {})
+        env = self.environment() | ({"MAINPID": str(self.pid)} if self.pid else {})
         if unit.get("Type").startswith("notify"):
             env["NOTIFY_SOCKET"] = self._notices.getsockname()
         prefix, argv = command(line, env)
@@ -191,7 +209,7 @@ class UnitSupervisor:
         )
         output, cwd = output_of(self._log), unit.get("WorkingDirectory", "/").lstrip("-")
         return argv, processes.Launch(
-            (0, output, output), "root" if as_root else unit.get("User", "root"), cwd, env, self._mark
+            (0, output, output), "root" if as_root else unit.get("User", "root"), cwd, env, self.mark
         )
 
     async def _run(self, key: str) -> None:
@@ -206,7 +224,7 @@ class UnitSupervisor:
         def left(*, whole_group: bool) -> list[int]:
             return [
                 pid
-                for pid in processes.marked(self._mark)
+                for pid in processes.marked(self.mark)
                 if mode != "none" and (whole_group or pid == self.pid)
             ]
 
@@ -216,21 +234,19 @@ class UnitSupervisor:
                 await asyncio.wait_for(self._run("ExecStop"), timeout_s)
         first = getattr(signal, "SIG" + unit.get("KillSignal").removeprefix("SIG"), signal.SIGTERM)
         for number, whole_group in ((first, mode == "control-group"), (signal.SIGKILL, mode != "process")):
-            processes.kill(left(whole_group=whole_group), number)
-            processes.kill(left(whole_group=whole_group), signal.SIGCONT)
-            deadline = time.monotonic() + (timeout_s or float("inf"))
-            while left(whole_group=whole_group) and time.monotonic() < deadline:  # noqa: ASYNC110 - not our children
-                await asyncio.sleep(POLL_S)
+            await _end(partial(left, whole_group=whole_group), number, timeout_s)
         self.pid = 0
         with contextlib.suppress(_ExitedError, TimeoutError):
             await asyncio.wait_for(self._run("ExecStopPost"), timeout_s)
 
 
 class ServiceManager:
-    """The services of a host, and the relations between them."""
+    """The services of a host, and the relations between them. power_off: a reboot or halt that has begun."""
 
     def __init__(self) -> None:
         self._services: dict[str, UnitSupervisor] = {}
+        self._shutdown: asyncio.Task[None] | None = None
+        self.power_off: asyncio.Task[None] | None = None
 
     def enabled(self) -> list[str]:
         """Return the services that start at boot."""
@@ -268,13 +284,12 @@ class ServiceManager:
 
         async def start(name: str, service: UnitSupervisor) -> bool:
             for key, other in services.items():
-                if key != name and (
-                    key in service.unit.related("After") or name in other.unit.related("Before")
-                ):
+                if _starts_after(service.unit, other.unit):
                     await asyncio.wait({jobs[key]}, timeout=2 * TIMEOUT_S)  # the order may have a cycle
                     if key in service.unit.related("Requires") and other.state == "failed":
                         return False
-            return await service.start()
+            is_going_down = self._shutdown is not None and not self._shutdown.done()
+            return not is_going_down and await service.start()
 
         jobs = {name: asyncio.create_task(start(name, service)) for name, service in services.items()}
         results = dict(zip(jobs, await asyncio.gather(*jobs.values()), strict=True))
@@ -288,3 +303,40 @@ class ServiceManager:
         for one in reversed(names):
             await self._services[one].stop()
         return names
+
+    def failed(self) -> list[str]:
+        """Return the services that have crashed, as opposed to those that were stopped."""
+        return [name for name, service in self._services.items() if service.state == "failed"]
+
+    async def start_enabled(self) -> None:
+        """Abandon a shutdown, and start the enabled services. Without a shutdown, one-time jobs do not run again."""
+        done = [
+            name
+            for name, one in self._services.items()
+            if one.unit.get("Type") == "oneshot" and not one.unit.is_on("RemainAfterExit")
+        ]
+        if self._shutdown and not self.power_off:
+            self._shutdown.cancel()
+            self._shutdown, done = None, []
+        await self.start(["ssh", *self.enabled()], without=done)
+
+    async def shut_down(self, kept: Collection[str] = ()) -> bool:
+        """Stop all services but some, even if the caller goes away. Return False if that was abandoned."""
+        if self._shutdown is None or self._shutdown.done():
+            self._shutdown = asyncio.create_task(self._stop_all(kept))
+        (shutdown,), _ = await asyncio.wait({self._shutdown})
+        return not shutdown.cancelled()
+
+    async def _stop_all(self, kept: Collection[str]) -> None:
+        async def stop(service: UnitSupervisor) -> None:
+            if later := [job for other, job in jobs.items() if _starts_after(other.unit, service.unit)]:
+                await asyncio.wait(later, timeout=2 * TIMEOUT_S)  # the order may have a cycle
+            await asyncio.shield(service.stop())
+
+        jobs = {
+            one: asyncio.create_task(stop(one)) for name, one in self._services.items() if name not in kept
+        }
+        await asyncio.gather(*jobs.values())
+        marks = [one.mark for name, one in self._services.items() if name in kept]
+        for number in (signal.SIGTERM, signal.SIGKILL):
+            await _end(partial(processes.all_except, marks), number, TIMEOUT_S)

@@ -8,7 +8,7 @@ import os
 import pwd
 import resource
 import signal
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -101,6 +101,12 @@ def mark_of(pid: int) -> int:
 def marked(mark: int) -> list[int]:
     """Return a unit's processes, the oldest first."""
     return sorted(pid for path in Path("/proc").glob("[0-9]*") if mark_of(pid := int(path.name)) == mark)
+
+
+def all_except(marks: Collection[int]) -> list[int]:
+    """Return every process but the init and those of some units."""
+    pids = (int(path.name) for path in Path("/proc").glob("[0-9]*"))
+    return [pid for pid in pids if pid != 1 and mark_of(pid) not in marks]
 
 
 def kill(pids: Iterable[int], number: int) -> None:

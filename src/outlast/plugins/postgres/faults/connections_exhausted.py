@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final
 
 from outlast.errors import HostError
@@ -12,6 +13,7 @@ from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.plugins.postgres.faults.sql_fault import one_row, rows
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, HasServers
 
 _REFUSALS: Final = ("too many clients", "remaining connection slots are reserved", "timeout", "timed out")
@@ -34,7 +36,21 @@ class ConnectionsExhausted(AgentFault):
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say where and how many."""
-        return ["hold_connections", "127.0.0.1", "5432", str(params["slots"])]
+        return [
+            "hold_connections",
+            str(params.get("addresses", "127.0.0.1")),
+            str(params.get("port", 5432)),
+            str(params["slots"]),
+        ]
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Start the agents. A user's own server may have any port, and ask for a password at only one address."""
+        for target in injection.targets:
+            params = dict(injection.params)
+            if isinstance(cluster, HasSealedHosts):
+                (params["port"],) = await one_row(cluster, target, "SHOW port")
+                params["addresses"] = f"127.0.0.1,{cluster.lab.hosts[target].address}"
+            await super().act(cluster, replace(injection, targets=(target,), params=params))
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import select
 import signal
 import socket
@@ -36,11 +37,11 @@ def guard_replay() -> int:
 
 
 def hold_connections() -> int:
-    """argv: address, port, how many. Opens connections that never answer the server's question for a password.
+    """argv: addresses to try in turn, port, how many. Opens connections that never answer the request for a password.
 
     Each takes a backend's slot until the server's authentication_timeout; then it is opened again.
     """
-    address, port, wanted = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+    addresses, port, wanted = itertools.cycle(sys.argv[1].split(",")), int(sys.argv[2]), int(sys.argv[3])
     settings = b"user\0outlast\0database\0postgres\0\0"
     hello = struct.pack("!II", len(settings) + 8, 196608) + settings  # protocol 3.0
     held: list[socket.socket] = []
@@ -52,6 +53,7 @@ def hold_connections() -> int:
                     continue  # its question
             held.remove(connection)
             connection.close()
+        address = next(addresses)
         while len(held) < wanted:
             try:
                 connection = socket.create_connection((address, port), 1)

@@ -12,8 +12,9 @@ from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Program
 from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, _leave_running, rows
 from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 from outlast.systems.credentials import PASSFILE
 
@@ -40,6 +41,10 @@ class LongTransaction(SqlFault):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Open it."""
         for target in injection.targets:
+            if isinstance(cluster, HasSealedHosts):  # only the cluster knows how to log in
+                session = str(injection.details["application"])
+                await _leave_running(cluster, target, session, self.hold, cluster.spec.database)
+                continue
             host = cluster.lab.hosts[target]
             where = (
                 f"host=127.0.0.1 dbname={cluster.spec.database} user={SUPERUSER}"
@@ -85,7 +90,10 @@ class LongTransaction(SqlFault):
                 )
             except HostError:
                 host = cluster.lab.hosts[target]
-                if host.is_on and any(process.name == "psql" for process in await host.processes()):
+                holders = (
+                    cluster.command_names("postgres") if isinstance(cluster, HasSealedHosts) else ("psql",)
+                )
+                if host.is_on and any(process.name in holders for process in await host.processes()):
                     raise
 
 

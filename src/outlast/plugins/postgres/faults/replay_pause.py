@@ -14,16 +14,14 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
-import psycopg
-
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, of_target, pids_of
 from outlast.faults.process.agent_fault import LOG, agents, end_agent
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Program
-from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.systems.base import Cluster, HasServers
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, _leave_running, one_row, rows
+from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
 AGAIN_S: Final = 0.05
@@ -35,9 +33,6 @@ SELECT pg_last_wal_replay_lsn()::text, (SELECT pid FROM pg_stat_activity WHERE b
 """
 """The position, and the startup process: NULL on a primary."""
 _STATE: Final = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() ELSE 'primary' END"
-_PREPARE: Final = (
-    "SELECT set_config('application_name', %s, false), set_config('statement_timeout', '0', false)"
-)
 _HOLD: Final = (
     f"DO $$ BEGIN LOOP PERFORM pg_wal_replay_pause(); PERFORM pg_sleep({AGAIN_S}); END LOOP; END $$"
 )
@@ -62,7 +57,7 @@ class ReplayPause(SqlFault):
             (state,) = await one_row(cluster, target, _STATE)
             if state != "not paused":
                 raise HostError(f"cannot pause WAL replay on {target}: the replay state is already {state!r}")
-            startup[target] = [(await one_row(cluster, target, _REPLAY))[1]]
+            startup[target] = [(await _replay(cluster, target))[1]]
         details: dict[str, JSON] = {"session": f"fault:pause{rng.getrandbits(16):04x}", "startup": startup}
         return Injection(self.name, targets, params, details)
 
@@ -71,7 +66,7 @@ class ReplayPause(SqlFault):
         name = str(injection.details["session"])
         for target in injection.targets:
             pids = pids_of(injection, "startup", target)
-            await _hold(cluster, target, name)
+            await _leave_running(cluster, target, name, _HOLD)
             argv = ["outlast.plugins.postgres.faults.host_agents:guard_replay", *map(str, pids)]
             await cluster.lab.hosts[target].spawn(Program(name, argv, LOG, module=True, host_time=False))
             await wait_for(
@@ -84,7 +79,7 @@ class ReplayPause(SqlFault):
         """The startup process is stopped. Note the replay position, which must not move from now on."""
         positions: dict[str, JSON] = {}
         for target in injection.targets:
-            positions[target], pid = await one_row(cluster, target, _REPLAY)
+            positions[target], pid = await _replay(cluster, target)
             if not await _is_stopped(cluster.lab.hosts[target], pid):
                 return Effect(False, f"{target} is still replaying WAL")
         evidence = "; ".join(f"{target}: WAL replay is paused at {lsn}" for target, lsn in positions.items())
@@ -93,7 +88,7 @@ class ReplayPause(SqlFault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Compare the replay position with the one at the start."""
         (target,) = injection.targets
-        position, pid = await one_row(cluster, target, _REPLAY)
+        position, pid = await _replay(cluster, target)
         if pid not in pids_of(injection, "startup", target):
             return End(Ending.RECOVERED, f"{target} was {'promoted' if pid is None else 'restarted'}")
         before = of_target(injection, "replayed", target)
@@ -127,21 +122,10 @@ class ReplayPause(SqlFault):
                 await rows(cluster, target, "SELECT pg_wal_replay_resume()")
 
 
-async def _hold(cluster: Cluster, node: str, session: str) -> None:
-    """Start a session that pauses replay for ever, and leave it. Raises HostError."""
-    assert isinstance(cluster, HasServers)
-    try:
-        connection = await cluster.connect(node)
-        try:
-            await connection.execute(_PREPARE, (session,))
-            # Sent and not waited for: a server looks for its client only when it has something to say to it.
-            connection.pgconn.send_query(_HOLD.encode())
-            if connection.pgconn.flush():
-                raise HostError(f"cannot send a statement to {node}")
-        finally:
-            await connection.close()
-    except (psycopg.Error, OSError, TimeoutError) as error:
-        raise SqlError(node, error) from error
+async def _replay(cluster: Cluster, node: str) -> tuple[str, int | None]:
+    """Return the replay position, and the startup process as the host knows it."""
+    position, pid = await one_row(cluster, node, _REPLAY)
+    return position, next(iter(await _host_pids(cluster, node, [pid])), None)
 
 
 async def _stop_if_paused(cluster: Cluster, node: str, pids: list[int]) -> str:

@@ -12,9 +12,14 @@ from outlast.faults.base import Fault, Mechanism
 from outlast.faults.journal import TargetError
 from outlast.faults.scope import Scope
 from outlast.pace import scaled
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, HasServers
 
 TIMEOUT_S: Final = 5.0
+_DETACH: Final = """
+SELECT set_config('application_name', %s, false), set_config(name, '0', false)
+FROM pg_settings WHERE name IN ('statement_timeout', 'client_connection_check_interval')
+"""
 
 
 class SqlError(TargetError):
@@ -68,6 +73,30 @@ async def one_row(
     if len(answer) != 1:
         raise HostError(f"{node}: {query!r} returned {len(answer)} rows")
     return answer[0]
+
+
+async def _host_pids(cluster: Cluster, node: str, pids: list[int]) -> list[int]:
+    """Return the pids under which a node's host knows processes that its server has reported."""
+    return await cluster.host_pids(node, pids) if isinstance(cluster, HasSealedHosts) else pids
+
+
+async def _leave_running(
+    cluster: Cluster, node: str, session: str, query: str, database: str = "postgres"
+) -> None:
+    """Start a query in a named session that outlives this process. Raises HostError."""
+    assert isinstance(cluster, HasServers)
+    try:
+        connection = await cluster.connect(node, database=database)
+        try:
+            await connection.execute(_DETACH, (session,))
+            # Sent and not waited for: a server looks for its client only when it has something to say to it.
+            connection.pgconn.send_query(query.encode())
+            if connection.pgconn.flush():
+                raise HostError(f"cannot send a statement to {node}")
+        finally:
+            await connection.close()
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        raise SqlError(node, error) from error
 
 
 one = one_row

@@ -15,6 +15,7 @@ from outlast.history.history import JSON
 from outlast.history.wording import plural
 from outlast.pace import scaled
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 
 COUNT_MAX: Final = 64
@@ -90,6 +91,8 @@ class WalBurst(SqlFault):
 
 def _is_full(cluster: Cluster, target: str) -> bool:
     try:
+        if isinstance(cluster, HasSealedHosts):
+            return free_bytes(cluster.root_of(target)) < SEGMENT_BYTES
         return free_bytes(cluster.lab.hosts[target].folder / "data/pg_wal") < SEGMENT_BYTES
     except OSError:
         return False

@@ -8,11 +8,10 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, pids_of
-from outlast.faults.disk.disk_fault import disk_of
 from outlast.faults.disk.disk_full import DiskFull
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, one_row, rows
 from outlast.systems.base import Cluster
 
 SEGMENTS_MAX: Final = 64
@@ -49,13 +48,13 @@ class WalFull(DiskFull, SqlFault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note the checkpointers. Raises HostError for a standby: it writes no WAL of its own."""
+        await super().prepare(cluster, targets, params, rng)
         checkpointers: dict[str, JSON] = {}
         for target in targets:
-            disk_of(cluster, target)
             standby, pid = await one_row(cluster, target, _CHECKPOINTER)
             if standby:
                 raise HostError(f"{target} is a standby and does not generate WAL")
-            checkpointers[target] = [pid]
+            checkpointers[target] = list(await _host_pids(cluster, target, [pid]))
         filled = {**params, "left_bytes": 0, "disk": "wal"}
         return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
 

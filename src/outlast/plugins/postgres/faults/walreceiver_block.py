@@ -19,7 +19,7 @@ from outlast.faults.probes import pause_ended
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.history.wording import plural
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, rows
 from outlast.systems.base import Cluster, HasLogs, Role
 from outlast.systems.wait import wait_for
 
@@ -46,7 +46,8 @@ class WalReceiverBlock(SqlFault):
         """Find the receivers. Raises HostError for a target that has none."""
         receivers: dict[str, JSON] = {}
         for target in targets:
-            receivers[target] = [pid for (pid,) in await rows(cluster, target, _RECEIVER)]
+            pids = [pid for (pid,) in await rows(cluster, target, _RECEIVER)]
+            receivers[target] = list(await _host_pids(cluster, target, pids))
             if not receivers[target]:
                 raise HostError(f"{target} has no WAL receiver")
         return Injection(self.name, targets, params, {"receivers": receivers})

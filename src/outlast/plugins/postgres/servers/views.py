@@ -145,6 +145,8 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
     never does: so the socket is shut down instead, and psycopg sees a connection that was closed.
     """
     task = asyncio.ensure_future(work)
+    # If the caller is cancelled, nobody reads the error, and asyncio would print it.
+    task.add_done_callback(lambda done: done.cancelled() or done.exception())
     try:
         await asyncio.wait({task}, timeout=timeout_s)
         if task.done():
@@ -159,8 +161,6 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
             ):
                 end.shutdown(socket.SHUT_RDWR)
             await asyncio.wait({task}, timeout=timeout_s)
-            if task.done() and not task.cancelled():
-                task.exception()
     raise TimeoutError(f"no answer within {timeout_s:g} s")
 
 

@@ -1,0 +1,139 @@
+"""Finds, stops and starts the programs on a stack's hosts."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import Final
+
+from outlast.plugins._stack import faults, hosts
+from outlast.plugins._stack.facts import MANAGERS
+from outlast.plugins._stack.guest import store
+from outlast.plugins._stack.guest.commands import ENABLED_UNITS, FAILED_UNITS
+from outlast.plugins._stack.section import facts_of
+from outlast.plugins._stack.services import STORES
+from outlast.sdk import ClusterError, ClusterSpec, HostError, Injection, Lab, Program, StalledError
+
+_TO_START: Final = "to-start"
+"""A directory with an empty file for each unit that the next ``start_node`` starts."""
+_COMMANDS: Final = {"zookeeper": ("java",), "postgres": ("postgres", "postmaster")}
+_ORDER: Final = (*MANAGERS, "keepalived", "vip-manager", *STORES, "pgbouncer", "haproxy", "postgres")
+
+
+class HostControl:
+    """Gives a cluster the capabilities ``Killable`` and ``HasSealedHosts``."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
+        self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
+
+    def services(self, host: str) -> dict[str, str]:
+        """Return the unit of each program."""
+        return self.facts["hosts"][host]["units"] if host in self.facts["hosts"] else {}
+
+    def has_manager(self, host: str) -> bool:
+        """Return whether a host runs Patroni, repmgrd or Pgpool-II."""
+        return not MANAGERS.keys().isdisjoint(self.services(host))
+
+    def dcs_program(self) -> str:
+        """Return the name of the DCS, or ""."""
+        return next((name for one in self.spec.dcs for name in STORES if name in self.services(one.name)), "")
+
+    def command_names(self, program: str) -> Sequence[str]:
+        """Return the names that a program may have in the process list."""
+        return _COMMANDS.get(program, (program,))
+
+    def root_of(self, host: str) -> Path:
+        """Return a host's root as this process sees it."""
+        return hosts.root_of(self.lab, host)
+
+    def process_names(self, node: str) -> tuple[str, ...]:
+        """Return a host's programs: the manager first, and PostgreSQL or else the proxy last."""
+        names = set(self.services(node))
+        if "patroni" in names:
+            names.add("postgres")
+        return tuple(sorted(names, key=lambda name: _ORDER.index(name) if name in _ORDER else len(MANAGERS)))
+
+    async def process_ids(self, node: str, process: str) -> list[int]:
+        """Return the pids of a program, as the host's agent sees them."""
+        try:
+            found = await self.lab.hosts[node].processes()
+        except HostError:
+            return []
+        return [one.pid for one in found if one.name in self.command_names(process) and one.state != "Z"]
+
+    async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
+        """Translate pids from inside the seal into those of the host's agent."""
+        files = [f"/proc/{pid}/status" for pid in await self.process_ids(node, "postgres")]
+        program = Program("grep", ["grep", "-hs", "^NSpid:", "/dev/null", *files], "log/fault.log")
+        done = await self.lab.hosts[node].run(program, timeout_s=hosts.TIMEOUT_S)
+        return [int(ids[1]) for ids in map(str.split, done.stdout.splitlines()) if int(ids[-1]) in pids]
+
+    async def dcs_leader(self) -> str | None:
+        """Ask every member whether it leads."""
+        roles = await self._ask_members("role")
+        if not any(roles.values()):
+            raise ClusterError(
+                f"cannot find the leader: no member of {self.dcs_program()} answers without a login",
+                hint="use dcs-member, dcs-majority or a host's name",
+            )
+        leaders = [name for name, role in roles.items() if role == "leader"]
+        return leaders[0] if len(leaders) == 1 else None
+
+    async def dcs_ports(self) -> set[int]:
+        """Return the ports on which the members of the DCS listen now."""
+        return {int(port) for ports in (await self._ask_members("ports")).values() for port in ports.split()}
+
+    async def _ask_members(self, question: str) -> dict[str, str]:
+        async def ask(name: str) -> tuple[str, str]:
+            if not (pids := await self.process_ids(name, self.dcs_program())):
+                return name, ""
+            argv = [f"{store.__name__}:{question}", self.dcs_program(), *map(str, pids)]
+            program = Program("fault:ask", argv, "log/fault.log", module=True, host_time=False)
+            done = await self.lab.hosts[name].run(program, timeout_s=hosts.TIMEOUT_S)
+            if done.code:
+                raise HostError(f"cannot ask the DCS on {name}: {done.stderr.strip()[-200:]}")
+            return name, done.stdout.strip()
+
+        return dict(await asyncio.gather(*(ask(member.name) for member in self.spec.dcs)))
+
+    async def stop_services(self, host: str, timeout_s: float, *, keeps_dcs: bool = False) -> None:
+        """Stop a host's units in reverse order, and then whatever they have left."""
+        kept = [unit for name, unit in self.services(host).items() if keeps_dcs and name in STORES]
+        try:
+            done = await hosts.run_on(self.lab.hosts[host], "outlast-stop", *kept, timeout_s=timeout_s)
+        except TimeoutError:
+            raise StalledError(f"the services on {host} did not stop within {timeout_s:g} s") from None
+        if done.code:
+            raise ClusterError(f"cannot stop the services on {host}: {done.stderr.strip() or 'interrupted'}")
+
+    async def start_services(self, host: str) -> None:
+        """Start the enabled units."""
+        await self.lab.hosts[host].put(f"{_TO_START}/{ENABLED_UNITS}", b"")
+        await self.start_node(host)
+
+    async def before_healing(self, injection: Injection) -> None:
+        """Note the units that a fault has ended. A unit that the cluster has stopped, as in fencing, stays down."""
+        for target in self.facts["hosts"].keys() & injection.targets:
+            if unit := self._ended_unit(injection, target):
+                await self.lab.hosts[target].put(f"{_TO_START}/{unit}", b"")
+
+    def _ended_unit(self, injection: Injection, host: str) -> str | None:
+        if injection.fault == faults.Shutdown.name:
+            return ENABLED_UNITS
+        if injection.fault in ("disk_full", "wal_full"):
+            return FAILED_UNITS
+        if injection.fault not in faults.ENDS_A_PROGRAM:
+            return None
+        names, program = self.process_names(host), str(injection.params.get("process", "postgres"))
+        aliases = {"manager": names[0], "server": names[-1], "postmaster": "postgres"}
+        return self.services(host).get(aliases.get(program, program))
+
+    async def start_node(self, node: str) -> None:
+        """Boot a host, or start the units that were noted. A unit may wait for its peers; this does not."""
+        host = self.lab.hosts[node]
+        noted = list(host.folder.glob(f"{_TO_START}/*"))
+        if not await hosts.boot(host) and noted:
+            await hosts.run_on(host, "outlast-start", *(path.name for path in noted))
+        for path in noted:
+            path.unlink(missing_ok=True)

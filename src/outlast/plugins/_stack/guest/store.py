@@ -1,0 +1,75 @@
+"""Questions to the DCS member on a host. They run in the host's network, outside its seal, and need no login."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import socket
+import ssl
+import sys
+from pathlib import Path
+from typing import Final
+
+CERTIFICATE: Final = "client.pem"
+TIMEOUT_S: Final = 2.0
+_LISTENING: Final = "0A"
+_USUAL_CLIENT_PORTS: Final = (2181, 2379, 8500, 8501)
+_QUESTIONS: Final = {
+    "etcd": (b"GET /metrics HTTP/1.0\r\n\r\n", r"\netcd_server_is_leader (\d)"),
+    "consul": (b"GET /v1/status/leader HTTP/1.0\r\n\r\n", r'\r\n\r\n"([\d.]*)'),
+    "zookeeper": (b"srvr", r"\nMode: (\w+)"),
+}
+
+
+def ports() -> int:
+    """Print the ports on which it listens. argv: the program, and its pids."""
+    print(*(port for port, _ in _listeners()))
+    return 0
+
+
+def role() -> int:
+    """Print ``leader`` or ``follower``, or nothing if it does not answer. argv: the program, and its pids."""
+    (question, pattern), listeners = _QUESTIONS[sys.argv[1]], _listeners()
+    for port, address in [one for one in listeners if one[0] in _USUAL_CLIENT_PORTS] or listeners:
+        for uses_tls in (False, True) if Path(CERTIFICATE).exists() else (False,):
+            try:
+                answer = re.search(pattern, _ask(address, port, question, uses_tls=uses_tls))
+            except TimeoutError:
+                return 0
+            except OSError:
+                continue
+            if answer:
+                leads = answer[1] in ("1", "leader", "standalone") or _is_own_address(answer[1])
+                print("leader" if leads else "follower")
+                return 0
+    return 0
+
+
+def _is_own_address(address: str) -> bool:
+    return bool(re.search(rf" {re.escape(address)}\s+/32 host LOCAL", Path("/proc/net/fib_trie").read_text()))
+
+
+def _listeners() -> list[tuple[int, str]]:
+    opened = set()
+    for link in (link for pid in sys.argv[2:] for link in Path("/proc", pid).glob("fd/*")):
+        with contextlib.suppress(OSError):  # it was closed meanwhile
+            opened.add(str(link.readlink()))
+    found = []
+    for table in Path("/proc/net").glob("tcp*"):
+        for fields in map(str.split, table.read_text().splitlines()[1:]):
+            if fields[3] == _LISTENING and f"socket:[{fields[9]}]" in opened:
+                address, port = fields[1].split(":")
+                found.append((int(port, 16), socket.inet_ntoa(bytes.fromhex(address[-8:])[::-1])))
+    return sorted(found)
+
+
+def _ask(address: str, port: int, question: bytes, *, uses_tls: bool) -> str:
+    connection = socket.create_connection((address, port), TIMEOUT_S)
+    if uses_tls:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # we know who owns the socket
+        context.load_cert_chain(CERTIFICATE)
+        connection = context.wrap_socket(connection)
+    with connection, connection.makefile("rb") as answer:
+        connection.sendall(question)
+        return answer.read(1 << 22).decode(errors="replace")

@@ -1,0 +1,58 @@
+"""What faults and commands must ask a cluster whose hosts Outlast did not lay out."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+
+if TYPE_CHECKING:
+    from outlast.faults.base import Injection
+
+SHUTDOWN_S: Final = 300.0
+"""The longest wait for a host's services, which have timeouts of their own."""
+
+
+@runtime_checkable
+class HasSealedHosts(Protocol):
+    """Each host has its own root, process ids and service manager, and may run several programs."""
+
+    def services(self, host: str) -> Collection[str]:
+        """Return the programs that a host's service manager starts."""
+        ...
+
+    def has_manager(self, host: str) -> bool:
+        """Return whether one of them is a cluster manager."""
+        ...
+
+    def dcs_program(self) -> str:
+        """Return the name of the DCS among them, or "" if there is none."""
+        ...
+
+    def command_names(self, program: str) -> Sequence[str]:
+        """Return the names that a program may have in the process list."""
+        ...
+
+    def root_of(self, host: str) -> Path:
+        """Return the top of a host's only file system. Do not follow links below it."""
+        ...
+
+    async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
+        """Translate pids that a node's server reports into those that ``Host.signal`` takes."""
+        ...
+
+    async def dcs_leader(self) -> str | None:
+        """Return the host that leads the DCS. Raises ClusterError if no member answers."""
+        ...
+
+    async def stop_services(self, host: str, timeout_s: float, *, keeps_dcs: bool = False) -> None:
+        """Stop a host's services as a shutdown does. Raises ClusterError."""
+        ...
+
+    async def start_services(self, host: str) -> None:
+        """Start all enabled services, including those that the cluster itself has stopped."""
+        ...
+
+    async def before_healing(self, injection: Injection) -> None:
+        """Have the next ``start_node`` start the services that this fault has ended, and no others."""
+        ...
