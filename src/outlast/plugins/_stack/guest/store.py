@@ -15,9 +15,9 @@ TIMEOUT_S: Final = 2.0
 _LISTENING: Final = "0A"
 _USUAL_CLIENT_PORTS: Final = (2181, 2379, 8500, 8501)
 _QUESTIONS: Final = {
-    "etcd": (b"GET /metrics HTTP/1.0\r\n\r\n", r"\netcd_server_is_leader (\d)"),
-    "consul": (b"GET /v1/status/leader HTTP/1.0\r\n\r\n", r'\r\n\r\n"([\d.]*)'),
-    "zookeeper": (b"srvr", r"\nMode: (\w+)"),
+    "etcd": (b"GET /metrics HTTP/1.0\r\n\r\n", r"etcd_server_is_leader (\d)"),
+    "consul": (b"GET /v1/status/leader HTTP/1.0\r\n\r\n", r'"([\d.]*)'),
+    "zookeeper": (b"srvr", r"Mode: (\w+)"),
 }
 
 
@@ -29,11 +29,11 @@ def ports() -> int:
 
 def role() -> int:
     """Print ``leader`` or ``follower``, or nothing if it does not answer. argv: the program, and its pids."""
-    (question, pattern), listeners = _QUESTIONS[sys.argv[1]], _listeners()
+    listeners = _listeners()
     for port, address in [one for one in listeners if one[0] in _USUAL_CLIENT_PORTS] or listeners:
         for uses_tls in (False, True) if Path(CERTIFICATE).exists() else (False,):
             try:
-                answer = re.search(pattern, _ask(address, port, question, uses_tls=uses_tls))
+                answer = _ask(address, port, *_QUESTIONS[sys.argv[1]], uses_tls=uses_tls)
             except TimeoutError:
                 return 0
             except OSError:
@@ -63,13 +63,16 @@ def _listeners() -> list[tuple[int, str]]:
     return sorted(found)
 
 
-def _ask(address: str, port: int, question: bytes, *, uses_tls: bool) -> str:
+def _ask(address: str, port: int, question: bytes, pattern: str, *, uses_tls: bool) -> re.Match[str] | None:
     connection = socket.create_connection((address, port), TIMEOUT_S)
     if uses_tls:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # we know who owns the socket
         context.load_cert_chain(CERTIFICATE)
         connection = context.wrap_socket(connection)
-    with connection, connection.makefile("rb") as answer:
+    with connection, connection.makefile(errors="replace") as answer:
         connection.sendall(question)
-        return answer.read(1 << 22).decode(errors="replace")
+        for line in answer:  # not to its end: etcd's port for peers keeps the connection open
+            if (found := re.match(pattern, line)) or re.match(r"HTTP/\S+ [45]", line):
+                return found
+    return None
