@@ -8,6 +8,7 @@ With a synchronous standby, as the presets have it, Patroni takes some two secon
 from __future__ import annotations
 
 import asyncio
+import os
 import statistics
 import tempfile
 from dataclasses import dataclass
@@ -15,8 +16,6 @@ from pathlib import Path
 
 from benchmarks.bare_cluster import bare_cluster
 from benchmarks.case import Case
-import os
-from outlast.systems.registry import system
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster
@@ -28,6 +27,7 @@ from outlast.plugins.postgres.builds.install import PostgresInstall, find
 from outlast.plugins.postgres.servers.seed import seed_path
 from outlast.plugins.repmgr import settings as repmgr
 from outlast.systems.programs import missing
+from outlast.systems.registry import system
 
 PRESETS = {"patroni-3": "patroni", "six-node": "six-node"}
 ROUNDS = 5

@@ -13,6 +13,8 @@ CLUSTER_LOGS: Final = "logs"
 """Their key among the notes of a run."""
 LOG_RULES: Final = "log_rules"
 """The note that names the system whose log rules apply, where that is not the run's own."""
+_RULE_SETTINGS: Final = "rule_settings"
+"""The note with the settings that those rules ask about, where the cluster file does not hold them."""
 
 
 @dataclass(frozen=True, slots=True)

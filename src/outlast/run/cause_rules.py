@@ -21,7 +21,7 @@ from outlast.config.document import read_document
 from outlast.config.stored import stored_cluster
 from outlast.config.traits import traits_of
 from outlast.errors import ConfigError
-from outlast.history.cluster_logs import LOG_RULES
+from outlast.history.cluster_logs import _RULE_SETTINGS, LOG_RULES
 from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
@@ -59,10 +59,12 @@ def diagnostician_for(document: RunDocument) -> Diagnostician:
     """Return what names the causes of a run's findings."""
     system = _logging_system(document.system, document.notes)
     settings, is_complete = _settings(document)
+    noted = document.notes.get(_RULE_SETTINGS)
     return Diagnostician(
         rules_of(system),
         settings
-        | dict(_flattened({"route": document.notes.get("route") or "", "version": dict(document.versions)})),
+        | dict(_flattened({"route": document.notes.get("route") or "", "version": dict(document.versions)}))
+        | dict(_flattened(noted if isinstance(noted, dict) else {})),
         dict(_kinds(document.cluster)),
         lambda finding, rule: with_setting_change(finding, rule, document, settings),
         _steps_of(system),
@@ -81,9 +83,8 @@ def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
     settings |= _flattened(dict(counts))
     if document.system not in SYSTEMS or traits_of(document.system).runs_user_files:
         # Of such a cluster only these were read, and "off" also stands for an unknown synchronous mode.
-        return {
-            name: settings[name] for name in ("sync", "count.nodes") if settings.get(name, "off") != "off"
-        }, False
+        known = ("sync", "count.nodes", *(["count.dcs"] if document.system in SYSTEMS else []))
+        return {name: settings[name] for name in known if settings.get(name, "off") != "off"}, False
     try:
         spec = stored_cluster(document.cluster, document.name)
         for program in rendered_cluster(spec, [service.name for service in spec.services]):

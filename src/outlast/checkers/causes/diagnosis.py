@@ -106,7 +106,7 @@ class Diagnostician:
             lines += [*_client_lines(history, symptom), summary]
             if finding.evidence and finding.evidence[0].details.get(NEW_CONNECTIONS):
                 lines += _connection_lines(history, symptom)
-            searches.append(_Search(symptom, lines, self.kinds, standbys - {symptom.node}))
+            searches.append(_Search(symptom, lines, self.kinds, standbys - {symptom.node}, self.settings))
         for rule in self.rules:
             for search in searches:
                 if self._applies(rule, search.symptom) and (
@@ -147,6 +147,7 @@ class _Search:
     lines: Sequence[Said]
     kinds: Mapping[str, str]
     standbys: frozenset[str]
+    settings: Mapping[str, str]
 
     def proved(self, rule: CauseRule, remedy: str | None, history: History) -> Cause | None:
         """Return the rule's cause if all its lines are there and none that rules it out."""
@@ -198,6 +199,7 @@ class _Search:
             and _in_time(line, "until-end" if pattern.at == "until-end" else "during", symptom)
             and (match := pattern.match.search(line.text))
             and match.groupdict().get("node", symptom.node) in names
+            and self._fits_settings(match)
         ]
         lines = [line for line, _ in matching]
         if pattern.node == "all-standbys":
@@ -207,6 +209,13 @@ class _Search:
         if pattern.lasting and not _is_lasting(lines, symptom):
             return None
         return min(matching, key=lambda found: found[0].at_ns)
+
+    def _fits_settings(self, match: re.Match[str]) -> bool:
+        return all(
+            text.lower() == self.settings.get(name.removeprefix("setting_"))
+            for name, text in match.groupdict().items()
+            if name.startswith("setting_") and text is not None
+        )
 
     def _is_of(self, node: str, wanted: str) -> bool:
         if wanted in ("subject", "other"):

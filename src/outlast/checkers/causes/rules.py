@@ -44,7 +44,8 @@ class LinePattern:
             ``client`` (the errors of operations, and of new connections if the finding is about them), ``processes``
             (what PostgreSQL's processes wait for) and ``finding`` (the summary of the finding).
         match: Searched for in the line. Its named groups can be used in the rule's sentences. A group named
-            ``node`` must match the subject, in whose name punctuation may be replaced by underscores.
+            ``node`` must match the subject, in whose name punctuation may be replaced by underscores. One
+            named ``setting_NAME`` must match the value of that setting.
         node: Whose log it is. The subject is the node that the finding is about, or the primary when it began;
             ``other`` is any other member, and ``monitor``, ``dcs`` and ``proxy`` are the members of that kind.
             ``all-standbys`` requires the line on every standby at the same time.

@@ -15,7 +15,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from outlast.clusters.lookup import write_spec
 from outlast.history._lab_differences import LAB_GAP, LabDifference
 from outlast.history._server_names import note_servers
-from outlast.history.cluster_logs import LOG_RULES
+from outlast.history.cluster_logs import _RULE_SETTINGS, LOG_RULES
 from outlast.plugins._stack import faults, hosts, rejoin
 from outlast.plugins._stack.facts import MANAGERS
 from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
@@ -72,7 +72,11 @@ class StackCluster(ProbedServers):
         self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
         self.credentials = credentials.load(lab.folder)
         self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
-        self._run_notes: Mapping[str, JSON] = {LOG_RULES: self.facts["manager"], LAB_GAP: self.facts["gap"]}
+        self._run_notes: Mapping[str, JSON] = {
+            LOG_RULES: self.facts["manager"],
+            LAB_GAP: self.facts["gap"],
+            _RULE_SETTINGS: dict(self.facts["settings"]),
+        }
         self._ways: dict[str, tuple[str, int]] = {}
         self._recordings: Path | None = None
 

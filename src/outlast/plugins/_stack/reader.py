@@ -18,6 +18,7 @@ from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
+from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
 from outlast.plugins._stack.services import STORES, dig, note_units, running, supply_units
 from outlast.sdk import ClusterSpec, ConfigError
@@ -140,6 +141,7 @@ def describe(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> di
         hosts=hosts,
         names={host.name: host.address for host in stack.hosts} | stack.names,
         dcs_ports=facts.dcs_ports(stack),
+        settings=rule_settings(stack),
         outage_s=sum(seconds for _, seconds in delays),
         outage=" + ".join(f"{name} {seconds:g} s" for name, seconds in delays),
     )

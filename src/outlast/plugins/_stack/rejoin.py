@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.plugins._stack.guest.init import BOOTED
 from outlast.plugins._stack.guest.units import BY_HAND
 from outlast.plugins._stack.hosts import root_of, run_on
 from outlast.plugins._stack.section import facts_of
-from outlast.sdk import Cluster, OutlastError, wait_for
+from outlast.sdk import OutlastError, wait_for
+
+if TYPE_CHECKING:
+    from outlast.plugins._stack.cluster import StackCluster
 
 _BOOT_S: Final = 90.0
 
 
-async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
+async def is_replaced_primary(cluster: StackCluster, node: str) -> bool:
     """Return whether starting a stopped server would give the cluster a second primary."""
     facts = facts_of(cluster.spec)["hosts"][node]
     if "postgres" not in facts["units"] or "patroni" in facts["units"]:
@@ -22,7 +25,7 @@ async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
     return not is_standby and await cluster.primary() not in (None, node)
 
 
-async def awaits_operator(cluster: Cluster, node: str) -> bool:
+async def awaits_operator(cluster: StackCluster, node: str) -> bool:
     """Return whether a node's PostgreSQL is down, and nothing in its files is meant to start it."""
     units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
     if "postgres" not in units or "patroni" in units or not host.is_on:

@@ -48,6 +48,7 @@ class StackFacts(TypedDict):
         manager: The system whose log rules apply.
         entry: A connection string without a user or a database.
         names: The address of each name.
+        settings: For the rules that name causes.
         outage_s: The longest failover that the timeouts allow; ``outage`` gives the sum.
     """
 
@@ -61,6 +62,7 @@ class StackFacts(TypedDict):
     hosts: dict[str, HostFacts]
     names: dict[str, str]
     dcs_ports: list[int]
+    settings: dict[str, str]
     outage_s: float
     outage: str
 

@@ -65,4 +65,5 @@ def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         )
     fixed = describe(facts["files"], {str(Path(change.file).absolute()): change.diff for change in changes})
     fixed["stack"]["entry"] = facts["entry"]
-    return ClusterSpec(**fixed | {key: stated[key] for key in SETTABLE if key != "differences"})
+    fixed.update({key: stated[key] for key in SETTABLE if key != "differences"})
+    return ClusterSpec(**fixed)

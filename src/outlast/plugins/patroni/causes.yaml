@@ -153,6 +153,21 @@ rules:
     quote: *dcs-error
     remedy: *failsafe
 
+  # With the v3 API, Patroni keeps using its cached view of the cluster, and does not report the DCS as inaccessible.
+  - id: dcs-quorum-lost-with-primary
+    explains: [outage, no-failover]
+    facts: [same-primary, new-primary, no-primary]
+    cause: etcd lost its quorum together with {node}, which runs one of its members, so no standby could take over; {outcome}.
+    when:
+      - {log: etcd, node: other, at: second-half, lasting: true, match: 'is starting a new election'}
+      - {log: fault, node: subject, lasting: true, timer: true, match: '^(host_|net_partition|power_loss)'}
+      - {log: fault, node: dcs, match: '.'}
+    unless:
+      - {log: fault, node: other, match: '.'}
+    remedy:
+      - text: Run an odd number of etcd members, at least three, each on a different host.
+        risk: Adding a member changes the quorum and can stop the DCS. Add one at a time, as a learner.
+
   - id: dcs-down
     explains: [outage, no-failover]
     facts: [same-primary, new-primary, no-primary]
@@ -340,6 +355,7 @@ rules:
       - {log: fault, node: subject, at: second-half, timer: true, match: '^(host_|power_loss|process_pause)'}
     unless:
       - {log: patroni, node: other, match: 'not the healthiest node|DCS is not accessible|not allowed to promote'}
+      - {log: fault, node: dcs, match: '.'}
       - {log: patroni, node: subject, match: 'acquiring session lock|acquired session lock'}
     remedy: &ttl
       - text: Lower patroni.ttl. It must be at least 20 s, and at least loop_wait + 2 × retry_timeout.

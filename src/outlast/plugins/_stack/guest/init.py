@@ -66,6 +66,8 @@ async def _serve(settings: InitSettings) -> None:
 
 async def _start_services(manager: ServiceManager) -> None:
     by_hand = Path(BY_HAND).read_text().split() if Path(BY_HAND).exists() else ()
+    for name in by_hand:
+        journal.log("systemd", f"{name}.service is not enabled")
     await manager.start(["ssh", *(manager.enabled() if Path(INSTALLED).exists() else ())], without=by_hand)
     with contextlib.suppress(OSError):
         Path("/", BOOTED).touch()

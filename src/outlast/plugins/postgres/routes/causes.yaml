@@ -1,5 +1,6 @@
 # Causes in the clients, proxies and poolers. The format is in checkers/causes/rules.py.
 # HAProxy prints each change twice; only the line that begins with the message has a time.
+# The backend for writes is named write, unless the user's own file runs.
 changes:
   proxy-kept-sessions: [shutdown_sessions]
   pooler-login-retry: [server_login_retry]
@@ -12,11 +13,11 @@ rules:
     settings: {route: 'haproxy|pgbouncer'}
     cause: Although {outcome}, clients had to wait until HAProxy's health checks marked {server} as up.
     when:
-      - {log: haproxy, at: end, match: '^Server write/(?P<server>\S+) is UP'}
+      - {log: haproxy, at: end, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/(?P<server>\S+) is UP'}
     unless:
       - &proxy-hit {log: fault, node: proxy, match: '.'}
     quote:
-      - &marked-down {log: haproxy, match: '^Server write/(?P<node>\S+) is DOWN'}
+      - &marked-down {log: haproxy, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/(?P<node>\S+) is DOWN'}
     remedy: &check-sooner
       - text: Lower haproxy.inter, haproxy.fastinter and haproxy.downinter.
         risk: With shorter intervals, a brief stall can mark a healthy primary as down.
@@ -25,6 +26,20 @@ rules:
         unless: {haproxy.rise: '1'}
     timer: haproxy.downinter + haproxy.rise * haproxy.fastinter + -1 * haproxy.fastinter
 
+  - id: proxy-lacks-server
+    explains: [outage]
+    facts: [slow-route]
+    settings: {haproxy.lacks_nodes: 'on'}
+    cause: Although {outcome}, HAProxy had no server for writes. Its backend does not list every node.
+    when:
+      - {log: haproxy, match: '(proxy|backend) \W?(?P<setting_haproxy_backend>[\w.-]+)\W? has no server available'}
+    unless:
+      - {log: haproxy, match: 'Server (?P<setting_haproxy_backend>\S+)/\S+ is UP'}
+    remedy:
+      - text: Add a server line, with the same health check, for each node that can be promoted.
+        risk: none
+    permanent: true
+
   - id: proxy-slow-to-switch
     explains: [outage]
     facts: [slow-route]
@@ -32,9 +47,9 @@ rules:
     cause: Although {outcome}, HAProxy's health checks did not mark it as up in time.
     when:
       - *marked-down
-      - {log: haproxy, match: '^(proxy|backend) write has no server available'}
+      - {log: haproxy, match: '(^(proxy|backend) write|(proxy|backend) \W?(?P<setting_haproxy_backend>[\w.-]+)\W?) has no server available'}
     unless:
-      - &marked-up {log: haproxy, match: '^Server write/\S+ is UP'}
+      - &marked-up {log: haproxy, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/\S+ is UP'}
       - *proxy-hit
     remedy: *check-sooner
 
@@ -51,6 +66,20 @@ rules:
     remedy:
       - text: Set haproxy.shutdown_sessions to on (in haproxy.cfg, on-marked-down shutdown-sessions).
         risk: A false alarm of the health check then disconnects every session and aborts its transaction.
+    permanent: true
+
+  - id: pooler-points-at-old-primary
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: pgbouncer, pgbouncer.names_one_node: 'on'}
+    cause: PgBouncer's file names one server, and nothing pointed it at another, although {outcome}.
+    when:
+      - {log: client, at: second-half, match: '.'}
+    unless:
+      - {log: pgbouncer, match: 'RELOAD command|SIGHUP|process up'}
+    remedy:
+      - text: Point PgBouncer at an address that follows the primary, or rewrite and reload its file at each promotion.
+        risk: A reload makes it reconnect, so check the new address first.
     permanent: true
 
   - id: pooler-login-retry
@@ -88,9 +117,9 @@ rules:
     settings: {route: 'haproxy|pgbouncer'}
     cause: HAProxy's health check of {node} failed ({reason}), so it had no server for writes although {outcome}.
     when:
-      - {log: haproxy, at: start, match: '^Server write/(?P<node>\S+) is DOWN, reason: (?P<reason>[^,]+)'}
+      - {log: haproxy, at: start, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/(?P<node>\S+) is DOWN, reason: (?P<reason>[^,]+)'}
     quote:
-      - {log: haproxy, match: '^(proxy|backend) write has no server available'}
+      - {log: haproxy, match: '(^(proxy|backend) write|(proxy|backend) \W?(?P<setting_haproxy_backend>[\w.-]+)\W?) has no server available'}
       - *marked-up
     remedy:
       - text: Raise haproxy.fall or haproxy.timeout_check.

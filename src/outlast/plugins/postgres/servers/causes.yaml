@@ -131,6 +131,37 @@ rules:
         risk: A reboot then needs an operator. A rewind discards commits that exist only on that node, so copy its data first.
     permanent: true
 
+  - id: replication-login-refused
+    explains: [node-behind]
+    cause: '{node} could not replicate, because the primary refused its login: {reason}.'
+    when:
+      - log: postgresql
+        node: subject
+        at: until-end
+        match: &login-refused 'could not connect to the primary server.*FATAL: +(?P<reason>(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)[^,]*)'
+    remedy: &admit-standbys
+      - text: Let every node log in to every other for replication, including the first primary, and reload PostgreSQL.
+        risk: A rule that is too broad lets other hosts copy all your data.
+    permanent: true
+
+  - id: replication-login-refused
+    explains: [outage]
+    facts: [new-primary]
+    settings: {sync: strict}
+    cause: 'Commits waited for a standby, but the new primary refused its login: {reason}.'
+    when:
+      - {log: postgresql, at: second-half, match: *login-refused}
+    remedy: *admit-standbys
+    permanent: true
+
+  - id: not-started-at-boot
+    explains: [node-behind]
+    cause: '{unit} is not enabled on {node}, so it did not start after the reboot.'
+    when:
+      - {log: systemd, node: subject, at: until-end, match: '^(?P<unit>(?!postgres)\S+\.service) is not enabled'}
+    permanent: true
+    fallback: true
+
   - id: shutdown-waits-for-archiver
     explains: [outage, no-failover, node-behind]
     cause: The shutdown of {node} waited for archive_command, which hung or kept failing.

@@ -1,0 +1,102 @@
+"""The settings that the rules for causes ask about, as the files state them. None of them holds a secret."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from outlast.plugins._stack.entry import virtual_addresses
+from outlast.plugins._stack.facts import dynamic_settings, sync_of
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import dig, running
+from outlast.plugins.postgres.importers.haproxy_file import WRITE, read_sections
+
+_DEFAULTS: Final = {
+    "patroni": {
+        "ttl": "30",
+        "loop_wait": "10",
+        "failsafe_mode": "off",
+        "primary_stop_timeout": "0",
+        "synchronous_mode": "off",
+        "synchronous_mode_strict": "off",
+        "synchronous_node_count": "1",
+        "postgresql.use_slots": "on",
+        "postgresql.use_pg_rewind": "off",
+        "postgresql.remove_data_directory_on_rewind_failure": "off",
+        "postgresql.remove_data_directory_on_diverged_timelines": "off",
+    },
+    "repmgrd": {
+        "failover": "manual",
+        "connection_check_type": "ping",
+        "primary_visibility_consensus": "off",
+        "reconnect_attempts": "6",
+        "reconnect_interval": "10",
+    },
+    "pgpool": {"auto_failback": "off"},
+}
+_PARAMETERS: Final = ("synchronous_commit", "max_slot_wal_keep_size", "wal_log_hints", "hot_standby_feedback")
+
+
+def rule_settings(stack: Stack) -> dict[str, str]:
+    """Return the values by dotted name. One on which the hosts disagree is left out."""
+    values: dict[str, set[str]] = {}
+    for name, value in (*_of_managers(stack), *_of_proxies(stack)):
+        values.setdefault(name, set()).add(str(value))
+    proxies = (name for name in ("pgbouncer", "haproxy", "pgpool") if running(stack, name))
+    return {name: found.pop() for name, found in values.items() if len(found) == 1} | {
+        "route": next(proxies, "vip" if virtual_addresses(stack) else "libpq"),
+        "sync": sync_of(stack),
+        "watchdog": str(any("/dev/watchdog" in host.files for host in stack.hosts)),
+    }
+
+
+def _of_managers(stack: Stack) -> Iterator[tuple[str, object]]:
+    dynamic = dynamic_settings(stack)
+    for patroni in running(stack, "patroni"):
+        sources = ({"postgresql": patroni.yaml().get("postgresql")}, dynamic)
+        parameters = {f"postgresql.parameters.{name}": None for name in _PARAMETERS}
+        for name, default in (_DEFAULTS["patroni"] | parameters).items():
+            stated = (dig(source, *name.split(".")) for source in sources)
+            if (value := next((one for one in stated if one is not None), default)) is not None:
+                yield name.replace(".parameters", "") if name in parameters else f"patroni.{name}", value
+    for service in running(stack, "repmgrd", "pgpool", "postgres"):
+        settings = service.settings()
+        for name, default in _DEFAULTS.get(service.program, {}).items():
+            yield f"{service.program.removesuffix('d')}.{name}", settings.get(name, default)
+        if service.program == "postgres":
+            yield from ((f"postgresql.{name}", settings[name]) for name in _PARAMETERS if name in settings)
+            yield "postgresql.synchronous_standby_names", settings.get("synchronous_standby_names", "")
+        elif service.program == "repmgrd":
+            timeouts = re.findall(r"\b(?:connect|tcp_user)_timeout *= *\d+", settings.get("conninfo", ""))
+            yield "repmgr.conninfo", ",".join(timeouts).replace(" ", "") or "no timeouts"
+            yield (
+                "repmgr.child_nodes_disconnect_command",
+                "set" * bool(settings.get("child_nodes_disconnect_command")),
+            )
+
+
+def _of_proxies(stack: Stack) -> Iterator[tuple[str, object]]:
+    nodes = {one.host.address for one in running(stack, "patroni", "postgres")}
+    for pooler in running(stack, "pgbouncer"):
+        yield "pgbouncer.server_login_retry", pooler.settings().get("pgbouncer.server_login_retry", "15")
+        lines = [line for name, line in pooler.settings().items() if name.startswith("databases.")]
+        targets = {stack.address_of(name) for name in re.findall(r"\bhost *= *(\S+)", " ".join(lines))}
+        is_direct = not running(stack, "haproxy", "pgpool") and len(running(stack, "pgbouncer")) == 1
+        yield "pgbouncer.names_one_node", is_direct and len(targets) == 1 and targets <= nodes
+    for proxy in running(stack, "haproxy"):
+        sections = read_sections(proxy.host.source(proxy.config))
+        for backend in [
+            one for one in sections if one.servers and one.leads_to != "other" and one.role == WRITE
+        ][:1]:
+            server = backend.servers[0]
+            yield "haproxy_backend", backend.name
+            yield (
+                "haproxy.lacks_nodes",
+                {stack.address_of(one.database_host) for one in backend.servers} < nodes,
+            )
+            yield "haproxy.shutdown_sessions", "on-marked-down" in server.options
+            yield "haproxy.rise", server.option("rise") or 2
+            for name in ("downinter", "fastinter"):
+                interval = server.option(name) or server.option("inter") or "2s"
+                yield f"haproxy.{name}", interval + "ms" * interval.isdecimal()
