@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Final
 
 from pydantic import JsonValue
@@ -56,7 +56,7 @@ def written(spec: ClusterSpec) -> str:
         kept["dcs"] = [_without_role(member) for member in members]
     places = {key: place for place, key in enumerate(_ORDER)}
     ordered = sorted(kept.items(), key=lambda item: places.get(item[0], len(_ORDER)))
-    return yaml_text(dict(ordered))
+    return _yaml_text(dict(ordered), spec.sections if spec.traits.runs_user_files else ())
 
 
 def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
@@ -89,10 +89,16 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
 
 def yaml_text(document: Mapping[str, JsonValue]) -> str:
     """Return a document as the YAML that a person would write, its keys in their order."""
+    # In a drill's cluster an empty value says something: it replaces the preset's.
+    return _yaml_text(document, ("cluster",))
+
+
+def _yaml_text(document: Mapping[str, JsonValue], with_empty_values: Container[str]) -> str:
     yaml, out = YAML(), io.StringIO()
     yaml.width = 2 * LINE_CHARS  # what fits a line is decided below, and never broken
-    # In a drill's cluster an empty value says something: it replaces the preset's.
-    entries = {key: _laid_out(value, len(key), whole=key == "cluster") for key, value in document.items()}
+    entries = {
+        key: _laid_out(value, len(key), whole=key in with_empty_values) for key, value in document.items()
+    }
     yaml.dump(CommentedMap(entries), out)
     return out.getvalue()
 

@@ -116,7 +116,6 @@ def test_pgpool_gets_its_backends_but_no_wider_listen_address(tmp_path: Path) ->
     stack = placed(tmp_path, {"pgpool.conf": "backend_hostname0 = 'a'\nbackend_hostname1 = 'b'\n"})
     assert "host=a port=5432" in stack.hosts[1].text(FIRST_BOOT)
     assert decisive(stack) == [
-        ("pgpool.conf", None, "no file says whether PostgreSQL starts at boot"),
         ("pgpool.conf", None, "it accepts only local clients"),
     ]
 

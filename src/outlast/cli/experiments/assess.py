@@ -132,7 +132,13 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     objectives = read_objectives(options.rto, options.rpo)
     _check_outputs(sources, options)
     stated = ImportOptions(options.system, options.nodes, options.cluster, options.overrides())
-    subject = await read_assessed(sources, stated, format_=options.format_, translate=options.translate)
+    subject = await read_assessed(
+        sources,
+        stated,
+        format_=options.format_,
+        translate=options.translate,
+        is_distributed=options.executor != LOCAL,
+    )
     request = AssessmentRequest(
         spec=subject.spec,
         seed=options.seed,

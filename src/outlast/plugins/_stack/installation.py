@@ -18,7 +18,7 @@ from outlast.plugins._stack.cluster import StackCluster
 from outlast.plugins._stack.facts import dynamic_settings, is_on, number
 from outlast.plugins._stack.guest.init import INSTALLED
 from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, log_name
-from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
+from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.run.node_logs import end_of
@@ -74,11 +74,11 @@ class Installation:
         await self._start(first, *_PROXIES)
         await self._wait(self._no_primary, f"{first.name} to become the primary", [first])
         await self._add_application(first)
-        if live := self._stack.live_settings:
-            await self._apply(first, live.origin, live.content)
+        await self._reconfigure(first)
         self._progress("waiting for the standbys to join")
         await _together(self._start(host, "pgpool") for host in everyone)
         await self._wait(self._unhealthy, "the cluster to become healthy", self._nodes)
+        await _together(map(self._copy_data_files, self._nodes[1:]))
         await self._start_pgpool()
         self._progress(
             f"clients connect to {cluster.facts['entry']} as {cluster.spec.user} (see the setting stack.entry)"
@@ -134,23 +134,27 @@ class Installation:
                 f"{file} failed on {host.name}:{self._quoted(done.stdout + done.stderr)}{self._errors([host])}"
             )
 
-    async def _apply(self, host: StackHost, file: str, settings: bytes) -> None:
-        """Give Patroni production's dynamic settings. Some need a restart, which it notices within a cycle."""
-        patroni = next(one for one in self._services[host.name] if one.program == "patroni")
+    async def _reconfigure(self, host: StackHost) -> None:
+        """Give a new Patroni primary what production has changed since its bootstrap. Some of it needs a restart."""
+        facts, live = self._cluster.facts["hosts"][host.name], self._stack.live_settings
+        if "patroni" not in facts["units"]:
+            return
+        if live:
+            edit = ("patronictl", "-c", facts["config"], "edit-config", "--force", "--replace", "-")
+            await self._command(host, live.origin, *edit, stdin=live.content)
+        if await self._copy_data_files(host) or live:
+            await self._command(host, "the restart", "systemctl", "restart", facts["units"]["patroni"])
+            await self._wait(self._no_primary, f"{host.name} to restart with its current settings", [host])
+
+    async def _copy_data_files(self, host: StackHost) -> bool:
+        """Put a node's own files into its new data directory and reload. Return whether it has any."""
+        if not host.matching(f"{DATA_FILES}/*"):
+            return False
+        data = self._cluster.facts["hosts"][host.name]["data"]
         await self._command(
-            host,
-            file,
-            "patronictl",
-            "-c",
-            patroni.config,
-            "edit-config",
-            "--force",
-            "--replace",
-            "-",
-            stdin=settings,
+            host, data, "sh", "-c", f'cp -R {DATA_FILES}/* "$0" && pg_ctl reload -D "$0"', data
         )
-        await self._command(host, file, "systemctl", "restart", patroni.unit.name)
-        await self._wait(self._no_primary, f"{host.name} to restart with {file}", [host])
+        return True
 
     async def _add_application(self, host: StackHost) -> None:
         spec = self._cluster.spec

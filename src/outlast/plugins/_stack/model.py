@@ -15,6 +15,8 @@ CLIENT: Final = "client"
 """The name, in the ``hosts`` file, of the host that runs the workload."""
 FIRST_BOOT: Final = "/etc/first-boot.sh"
 """What an administrator did once by hand. It runs as postgres, on one host after another."""
+DATA_FILES: Final = "/etc/outlast/data-files"
+"""Holds the user's files of Patroni's data directory until Patroni has created it."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """Beside the ``hosts`` file: the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
 

@@ -16,7 +16,7 @@ from outlast.plugins._stack.entry import application, entry_of, virtual_addresse
 from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
-from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.model import DATA_FILES, Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
@@ -56,10 +56,18 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
             hint="add a line such as 'enable patroni.service' to HOST/etc/systemd/system-preset/50-stack.preset",
         )
     note_units(stack)
+    _set_data_files_aside(stack)
     _supply_watchdogs(stack)
     _note_virtual_addresses(stack)
     stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
     return stack
+
+
+def _set_data_files_aside(stack: Stack) -> None:
+    for host in (one.host for one in running(stack, "patroni")):
+        data = facts.host_facts(host)["data"].rstrip("/")
+        for path in host.matching(f"{data}/*") if data else ():
+            host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
 
 
 def _supply_watchdogs(stack: Stack) -> None:

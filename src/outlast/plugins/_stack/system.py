@@ -149,6 +149,10 @@ class AsWrittenSystem(System[StackCluster]):
         """The simulation needs a translation."""
         return "the simulation requires a cluster file from outlast import"
 
+    def log_rules(self) -> list[Path]:
+        """Return PostgreSQL's rules. A run that gets as far as its workload notes those of its manager instead."""
+        return system("streaming").log_rules()
+
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Publish each PostgreSQL."""
         return {name: host["port"] for name, host in facts_of(spec).get("hosts", {}).items() if host["port"]}

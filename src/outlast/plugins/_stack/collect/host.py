@@ -12,7 +12,7 @@ from outlast.errors import HostError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._stack.collect import remote
 from outlast.plugins._stack.directory import BYTES_MAX, FILES_MAX
-from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES
+from outlast.plugins._stack.guest.units import BY_HAND, UNIT_DIRECTORIES
 from outlast.plugins._stack.model import FIRST_BOOT, HostFile, StackHost
 from outlast.plugins._stack.services import HostService, dig, services_of, supply_units
 
@@ -37,7 +37,8 @@ _INCLUDE: Final = re.compile(
     r"|-config-dir)[ \t=]+['\"-]?([\w./*@-]+)"
 )
 _DATA: Final = re.compile(r"(?:PGDATA|data_dir(?:ectory)?|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)")
-_IN_DATA: Final = ("postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf", "myid")
+_KEPT_BY_PATRONI: Final = ("postgresql.base.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf")
+_IN_DATA: Final = ("postgresql.conf", *_KEPT_BY_PATRONI, "myid")
 
 
 def uncommented(text: str) -> str:
@@ -47,7 +48,10 @@ def uncommented(text: str) -> str:
 
 @dataclass(slots=True)
 class CollectedHost:
-    """What was read from a host. files: texts by path. notes: what the user should check."""
+    """What was read from a host. files: texts by path.
+
+    notes: what the user should check. lacking: what the copy lacks, so that no drill on it should pass.
+    """
 
     access: MachineAccess
     name: str = ""
@@ -56,6 +60,8 @@ class CollectedHost:
     executables: set[str] = field(default_factory=set)
     versions: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    lacking: list[str] = field(default_factory=list)
+    _disabled: list[str] = field(default_factory=list)
     _asked: set[str] = field(default_factory=set)
     _in_data: set[str] = field(default_factory=set)
 
@@ -75,7 +81,7 @@ class CollectedHost:
             new = self.files.keys() - followed
             followed |= new
             await self._follow(new)
-        self.notes += [f"the files that {path} names were not read" for path in self.files.keys() - followed]
+        self.lacking += [f"the files that {path} names" for path in self.files.keys() - followed]
         await self._read_services()
         if "watchdog" in self.facts:
             self.files["/dev/watchdog"] = ""
@@ -92,11 +98,7 @@ class CollectedHost:
                 hint="collect finds systemd services; it does not look into containers",
             )
         self.files[PRESET] = "".join(f"enable {name}.service\n" for name in units)
-        self.notes += [
-            f"{name} is running but not enabled: the lab starts it after a reboot, and this host may not"
-            for name in units
-            if "disabled" in states[name]
-        ]
+        self._disabled = [name for name in units if "disabled" in states[name]]
         stems = {stem for name in units for stem in (name, re.sub("@.*", "@", name))}
         paths = [
             f"{top}/{stem}.service" for top in (*UNIT_DIRECTORIES, "/lib/systemd/system") for stem in stems
@@ -161,6 +163,7 @@ class CollectedHost:
         host = StackHost(self.name, [], files={p: HostFile(remote.encoded(t)) for p, t in self.files.items()})
         supply_units(host)
         services = [one for one in services_of(host) if one.program not in ("", "zookeeper")]
+        self._note_started_by_hand(host)
         programs = {
             one.argv[0] if one.argv and one.argv[0].endswith(f"/{one.program}") else one.program
             for one in services
@@ -182,9 +185,19 @@ class CollectedHost:
             for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
                 text = self.files.pop(path, "")
                 if path.endswith(".auto.conf") and re.search(r"(?m)^(?!primary_)\w", text):
-                    self.notes.append(
-                        f"left out {path}: copy its ALTER SYSTEM settings into the configuration"
-                    )
+                    self.lacking.append(f"the ALTER SYSTEM settings in {path}")
+
+    def _note_started_by_hand(self, host: StackHost) -> None:
+        """List the running services that are disabled, and that no enabled one starts."""
+        for name in self._disabled:
+            self.files[PRESET] = self.files[PRESET].replace(f"enable {name}.service\n", "")
+        host.files[PRESET] = HostFile(self.files[PRESET].encode())
+        at_boot = {one.unit.name for one in services_of(host)}
+        if names := [name for name in self._disabled if name not in at_boot]:
+            self.files[BY_HAND] = "".join(f"{name}\n" for name in names)
+            self.notes += [
+                f"{name} is running but not enabled, so a reboot does not start it" for name in names
+            ]
 
     async def _read_patroni(self, service: HostService) -> None:
         settings = service.yaml().get("postgresql")
@@ -197,9 +210,8 @@ class CollectedHost:
             "live", ""
         )
         if not live.strip():
-            self.notes.append("cannot read Patroni's live settings, which may differ from bootstrap.dcs")
-        if not dig(settings, "pg_hba") and not dig(settings, "config_dir") and "pg_hba" not in live:
-            self.notes.append("left out the data directory's pg_hba.conf: compare it with bootstrap.pg_hba")
+            self.lacking.append("Patroni's live settings, which may differ from bootstrap.dcs")
+        self._in_data -= {posixpath.join(places[0], name) for name in _KEPT_BY_PATRONI}
         usual = [f"{home}/pgpass" for home in self.facts.get("homes", "").split()]
         for path in (str(dig(settings, "pgpass")), *usual):  # Patroni writes it
             self.files.pop(path, None)

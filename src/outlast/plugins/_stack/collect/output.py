@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
 from outlast.errors import ConfigError, OutlastError
+from outlast.history._lab_differences import LabDifference, described
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._stack.collect.addresses import hosts_file
 from outlast.plugins._stack.collect.host import CollectedHost
 from outlast.plugins._stack.collect.passwords import Passwords
 from outlast.plugins._stack.collect.remote import encoded
 from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.loose.saving import DIFFERENCES
 from outlast.plugins._stack.model import LIVE_SETTINGS
 
 
@@ -70,6 +73,18 @@ async def _write(hosts: Sequence[CollectedHost], top: Path) -> list[str]:
     (top / "versions.txt").write_bytes(encoded("".join(versions)))
     (top / "hosts").write_text(await hosts_file(hosts))
     notes = [f"{host.name}: {note}" for host in hosts for note in host.notes] + sorted(passwords.notes)
+    lacking = [
+        LabDifference(
+            file=host.name,
+            yours=what,
+            lab=f"the copy lacks them; add them, and delete the line in {DIFFERENCES}",
+        )
+        for host in hosts
+        for what in host.lacking
+    ]
+    if lacking:
+        (top / DIFFERENCES).write_text("".join(f"{json.dumps(one.to_document())}\n" for one in lacking))
+        notes += described(lacking)
     if "primary" not in hosts[0].facts:
         notes.append("no running primary was found: list it first in the hosts file")
     return notes

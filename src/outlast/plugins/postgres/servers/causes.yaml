@@ -128,7 +128,7 @@ rules:
       - {log: postgresql, node: subject, at: until-end, match: 'entering standby mode'}
     remedy:
       - text: Do not start PostgreSQL at boot. Rewind or rebuild a former primary before you start it.
-        risk: A reboot then needs an operator. A rewind discards commits that exist only on that node, so copy its data first.
+        risk: A reboot then needs an operator. A rewind loses commits that exist only on that node, so copy its data first.
     permanent: true
 
   - id: replication-login-refused
