@@ -101,7 +101,7 @@ async def test_a_version_that_cannot_be_had_leaves_nothing(channel: Path, versio
     assert kept() == []
 
 
-@pytest.mark.parametrize("version", ["", "latest", "12", "9.6", "17.*", "../17", "17.4.1"])
+@pytest.mark.parametrize("version", ["", "latest", "11", "9.6", "17.*", "../17", "17.4.1"])
 async def test_a_bad_version_is_refused(version: str) -> None:
     with pytest.raises(ConfigError):
         await fetch(version, quiet)

@@ -21,13 +21,14 @@ from outlast.files import exclusive_lock
 from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import (
     FETCHED,
-    OLDEST_MAJOR,
     PostgresInstall,
     fetched_folder,
     installed,
 )
 
 FETCH_TIMEOUT_S: Final = 900.0
+_OLDEST_FETCHED: Final = 12
+"""Presets need a newer version, but files that run as written do not."""
 _STAGING: Final = ".partial-"
 
 
@@ -50,8 +51,10 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
         raise ConfigError(
             f"{version!r} is not a PostgreSQL version", hint="specify a version such as 17 or 17.4"
         )
-    if int(version.partition(".")[0]) < OLDEST_MAJOR:
-        raise ConfigError(f"PostgreSQL {version} is too old: labs require version {OLDEST_MAJOR} or newer")
+    if int(version.partition(".")[0]) < _OLDEST_FETCHED:
+        raise ConfigError(
+            f"PostgreSQL {version} is too old: Outlast requires version {_OLDEST_FETCHED} or newer"
+        )
     if build := fetched(version):
         return build
     extras.require("fetch")
