@@ -6,7 +6,9 @@ Source: Compose specification, "Interpolation" and "Env_file format".
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Final
 
@@ -28,6 +30,21 @@ _ENTRY: Final = re.compile(
     re.MULTILINE | re.VERBOSE | re.DOTALL,
 )
 _ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r", "$": "$$", '"': '"', "\\": "\\"}
+_HIDES: Final = ContextVar("hides_passwords", default=True)
+
+
+def _is_hidden(name: str) -> bool:
+    return _HIDES.get() and is_secret(name)
+
+
+@contextmanager
+def _real_passwords() -> Iterator[None]:
+    """Read passwords as they are written, for a project whose own programs will use them."""
+    token = _HIDES.set(False)
+    try:
+        yield
+    finally:
+        _HIDES.reset(token)
 
 
 class Text(str):
@@ -84,9 +101,9 @@ def _filled(text: str, at: At, variables: Mapping[str, str], unset: list[str], d
         if operator and how[-1] == ("+" if is_set else "-"):
             parts.append(_filled(text[operator.end() : end], at, variables, unset, depth + 1))
         elif is_set and value:
-            parts.append(HIDDEN if is_secret(name[0]) else value)
+            parts.append(HIDDEN if _is_hidden(name[0]) else value)
             unset += getattr(value, "unset", ())
-        elif not is_set and not how.endswith("+") and not is_secret(name[0]):
+        elif not is_set and not how.endswith("+") and not _is_hidden(name[0]):
             unset.append(name[0])
         if (size := size + len(parts[-1])) > TEXT_MAX:
             raise at.error("exceeds 1 MiB after variable substitution")
@@ -118,7 +135,7 @@ def read_env_file(path: Path, known: Mapping[str, str], *, raw: bool = False) ->
         at = At(str(path), content.count("\n", 0, entry.start()) + 1, key)
         if raw:
             found[key] = Text(entry[0].partition("=")[2], at)
-        elif is_secret(key):
+        elif _is_hidden(key):
             found[key] = Text(HIDDEN, at)
         elif entry["single"] is not None:
             found[key] = Text(entry["single"].replace("\\'", "'"), at)
