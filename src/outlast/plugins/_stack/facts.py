@@ -7,8 +7,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from outlast.plugins._stack.model import Stack, StackHost
+from outlast.plugins._stack.patroni_variables import with_variables
 from outlast.plugins._stack.section import HostFacts
-from outlast.plugins._stack.services import STORES, dig, running, services_of
+from outlast.plugins._stack.services import STORES, HostService, dig, running, services_of
 from outlast.sdk import Source
 
 MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
@@ -47,6 +48,11 @@ def dynamic_settings(stack: Stack) -> Mapping[str, Any]:
     return stated[0] if stated and isinstance(stated[0], Mapping) else {}
 
 
+def patroni_settings(patroni: HostService) -> dict[str, Any]:
+    """Return a Patroni's configuration, with the variables of its unit."""
+    return with_variables(patroni.yaml(), patroni.unit.environment(patroni.host.text))
+
+
 def host_facts(host: StackHost) -> HostFacts:
     """Return a host's programs, and where its PostgreSQL is."""
     services = {one.program: one for one in services_of(host) if one.program}
@@ -58,8 +64,9 @@ def host_facts(host: StackHost) -> HostFacts:
         data="",
     )
     if patroni := services.get("patroni"):
-        section = patroni.yaml().get("postgresql")
-        facts["member"] = str(patroni.yaml().get("name") or host.name)
+        document = patroni_settings(patroni)
+        section = document.get("postgresql")
+        facts["member"] = str(document.get("name") or host.name)
         port = re.search(r":(\d+)$", str(dig(section, "listen")))
         facts.update(
             {
@@ -79,7 +86,9 @@ def host_facts(host: StackHost) -> HostFacts:
 def dcs_ports(stack: Stack) -> list[int]:
     """Return the ports of the DCS: the usual ones, and those that Patroni's files and its own name."""
     sections = [
-        one.yaml().get(key) for one in running(stack, "patroni") for key in (*STORES, "etcd3", "raft")
+        patroni_settings(one).get(key)
+        for one in running(stack, "patroni")
+        for key in (*STORES, "etcd3", "raft")
     ]
     text = str([*sections, *((one.argv, one.host.text(one.config)) for one in running(stack, *STORES))])
     stated = {int(port) for port in re.findall(r"(?:(?<=\w):|[pP]ort\W{1,4})(\d{2,5})\b", text)}
@@ -98,7 +107,9 @@ def logins(stack: Stack) -> dict[str, tuple[str, str]]:
         )
         for role in ("superuser", "replication", "rewind"):
             name, password = (
-                env.get(f"PATRONI_{role}_{key}".upper()) or dig(section, role, key)
+                env.get(f"PATRONI_{role}_{key}".upper())
+                or dig(section, role, key)
+                or dig(patroni.yaml(), "postgresql", role, key)
                 for key in ("username", "password")
             )
             if name or password:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Awaitable, Iterable
-from typing import Final
+from typing import Any, Final
 
 import psycopg
 from psycopg import sql
@@ -19,6 +19,7 @@ from outlast.plugins._stack.facts import dynamic_settings, is_on, number
 from outlast.plugins._stack.guest.init import INSTALLED
 from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, log_name
 from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
+from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.run.node_logs import end_of
@@ -168,8 +169,18 @@ class Installation:
             ).rowcount:
                 await connection.execute(sql.SQL("CREATE DATABASE {}").format(database))
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
+            if self._cluster.facts["manager"] == "patroni":
+                await self._add_pgpool_roles(connection)
             # Otherwise the first base backup waits for a spread checkpoint of the new database, for 90 s.
             await connection.execute("CHECKPOINT")
+
+    async def _add_pgpool_roles(self, connection: psycopg.AsyncConnection[Any]) -> None:
+        for user, password in pgpool_logins(self._stack).items():
+            if not (await connection.execute("SELECT FROM pg_roles WHERE rolname = %s", [user])).rowcount:
+                create = sql.SQL("CREATE USER {} IN ROLE pg_monitor PASSWORD {}")
+                await connection.execute(
+                    create.format(sql.Identifier(user), None if password == RANDOM_PASSWORD else password)
+                )
 
     async def _no_primary(self) -> str:
         cluster, first = self._cluster, self._nodes[0]

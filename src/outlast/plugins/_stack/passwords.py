@@ -1,0 +1,52 @@
+"""The passwords of the roles that the lab creates: those in the files, or else a random one."""
+
+from __future__ import annotations
+
+import re
+import secrets
+from dataclasses import replace
+from typing import Final
+
+from outlast.plugins._stack.facts import logins
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import running
+
+RANDOM_PASSWORD: Final = "@OUTLAST_RANDOM@"
+"""A placeholder in supplied and saved files, so that they read the same every time."""
+
+
+def fill_passwords(stack: Stack) -> None:
+    """Replace the placeholder with a new password, for one lab."""
+    placeholder, password = RANDOM_PASSWORD.encode(), secrets.token_hex(16).encode()
+    for host in stack.hosts:
+        for path, file in host.files.items():
+            host.files[path] = replace(file, content=file.content.replace(placeholder, password))
+
+
+def password_of(stack: Stack, user: str) -> str:
+    """Return a role's password as some file states it, or its MD5 hash, or else the placeholder."""
+    name = re.escape(user)
+    places = (
+        ("*pgpass", rf"^(?!#)(?:[^:\n]*:){{3}}(?:{name}|\*):([^\r\n]+)"),
+        ("*.conf", rf"^\s*\w*conninfo(?=.*\buser='*{name}\b).*\bpassword='*([^\s']+)"),
+        ("*/pool_passwd", rf"^{name}:(?!AES)(?:TEXT)?(\S+)"),
+    )
+    found = [dict(logins(stack).values()).get(user), *(word for role, word in _checks(stack) if role == user)]
+    for files, pattern in places:
+        text = "\n".join(host.text(path) for host in stack.hosts for path in host.matching(files))
+        found += [re.sub(r"\\([\\:])", r"\1", one) for one in re.findall(pattern, text, re.MULTILINE)]
+    return next(filter(None, found), RANDOM_PASSWORD)
+
+
+def pgpool_logins(stack: Stack) -> dict[str, str]:
+    """Return the roles with which Pgpool-II checks and recovers servers, each with its password."""
+    return {user: password_of(stack, user) for user, _ in _checks(stack)}
+
+
+def _checks(stack: Stack) -> list[tuple[str, str]]:
+    return [
+        (user, settings.get(f"{check}_password", "").removeprefix("TEXT"))
+        for settings in (one.settings() for one in running(stack, "pgpool")[:1])
+        for check, default in (("sr_check", "nobody"), ("health_check", "nobody"), ("recovery", ""))
+        if (user := settings.get(f"{check}_user", default))
+    ]
