@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 import json
+import re
+import shutil
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from outlast.cli.tools.imports import import_
-from outlast.errors import ConfigError
+from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.facts import host_facts, logins
 from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.guest.units import enabled_units
 from outlast.plugins._stack.loose import holds_own_files, place
 from outlast.plugins._stack.loose.saving import read_saved_differences, save
 from outlast.plugins._stack.model import FIRST_BOOT, Stack
+from outlast.plugins._stack.passwords import RANDOM_PASSWORD, fill_passwords
+from outlast.plugins._stack.programs import postgres_for
+from outlast.plugins._stack.reader import describe, read_stack
+from outlast.plugins._stack.services import running
 
 CONFIG = "/etc/patroni/patroni.yml"
 HAPROXY = "listen pg\n  bind *:5000\n  server db1 192.0.2.1:5432\n  server east 192.0.2.7:5432\n"
@@ -194,3 +201,151 @@ def test_only_a_managers_rendered_file_counts_as_its_own(tmp_path: Path) -> None
     assert not holds_own_files(paths)
     (tmp_path / "b.yml").write_text(node())
     assert holds_own_files(paths)
+
+
+def test_each_lab_gets_its_own_password_also_from_saved_hosts(tmp_path: Path) -> None:
+    save(placed(tmp_path / "in", {"p.yml": node()}), str(tmp_path / "out"))
+    passwords = {RANDOM_PASSWORD}
+    for name in ("in", "in", "out", "out"):
+        paths = [str(tmp_path / name)]
+        before, stack = describe(paths), read_stack(paths)
+        fill_passwords(stack)
+        passwords.add(logins(stack)["superuser"][1])
+        assert describe(paths) == before
+    assert len(passwords) == 5
+
+
+def test_supplied_rules_ask_for_the_password_that_pgpool_has(tmp_path: Path) -> None:
+    stack = placed(
+        tmp_path, {"pgpool.conf": "backend_hostname0 = 'a'\nsr_check_user = 'w'\n", "pgpass": "*:*:*:w:own\n"}
+    )
+    server, pooler = stack.hosts
+    assert not re.search("host.*trust", server.text(server.matching("*/pg_hba.conf")[0]))
+    assert "w:TEXTown\n" in pooler.text("/etc/pgpool2/pool_passwd")
+    assert re.search(r'"w" SUPERUSER REPLICATION PASSWORD \W+own', server.text(FIRST_BOOT))
+
+
+def test_a_directory_gets_first_boots_that_keep_each_standbys_name_and_slot(tmp_path: Path) -> None:
+    root = tmp_path / "in"
+    shutil.copytree(
+        Path(__file__).parents[2] / "support/stacks/pgpool-ssh",
+        root,
+        ignore=shutil.ignore_patterns("first-boot.sh"),
+    )
+    for name, upstream in (("db2", "db1"), ("db3", "db2")):
+        with (root / name / "etc/postgresql/15/main/postgresql.conf").open("a") as file:
+            file.write(f"primary_conninfo = 'host={upstream} application_name=east'\nprimary_slot_name = s\n")
+    stack = read_stack([str(root)])
+    assert "-S s -d 'host=db1 port=5432 user=repl application_name=east'" in stack.hosts[1].text(FIRST_BOOT)
+    assert ("db3", None, "it replicates from another host") in decisive(stack)
+    assert ("db2", None, "it replicates from another host") not in decisive(stack)
+
+
+def test_set_up_files_matter_only_if_they_change_the_cluster(tmp_path: Path) -> None:
+    install = "apt-get -y install patroni\n"
+    files = {
+        "p.yml": node(),
+        "p.yml.j2": "scope: {{ s }}\n",
+        "Vagrantfile": "x\n",
+        "a.sh": install,
+        "b.sh": install + "sed -i s/a/b/ /etc/patroni.yml\n",
+        "c.sql": "alter system set fsync = off;\n",
+    }
+    assert [name for name, _, _ in decisive(placed(tmp_path, files))] == ["b.sh", "c.sql"]
+
+
+def test_an_etcd_that_advertises_the_wrong_address_is_not_corrected(tmp_path: Path) -> None:
+    text = (
+        "ETCD_LISTEN_PEER_URLS=http://192.0.2.20:2380\nETCD_INITIAL_CLUSTER=a=http://192.0.2.20:2380\n"
+        "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://192.0.2.1:2380\n"
+    )
+    stack = placed(tmp_path, {"p.yml": node(), "etcd": text})
+    assert (hosts_of(stack, "etcd"), stack.hosts[-1].text("/etc/default/etcd")) == (["192.0.2.20"], text)
+
+
+def test_variables_make_several_nodes_of_one_file(tmp_path: Path) -> None:
+    files = {
+        f"{n}.env": f"PATRONI_NAME=n{n}\nPATRONI_POSTGRESQL_CONNECT_ADDRESS='192.0.2.{n}:5432'\n"
+        for n in (5, 6)
+    }
+    stack = read_stack([placed(tmp_path, files | {"p.yml": node(host="localhost")}).origin])
+    assert (hosts_of(stack, "patroni"), decisive(stack)) == (["192.0.2.5", "192.0.2.6"], [])
+    assert host_facts(stack.hosts[1])["member"] == "n6"
+
+
+def test_a_missing_version_or_library_names_its_remedy(tmp_path: Path) -> None:
+    stack = placed(tmp_path, {"p.yml": node("  parameters:\n    shared_preload_libraries: no_such\n")})
+    with pytest.raises(UnavailableError, match="run: outlast install postgresql 39"):
+        postgres_for(stack, 39)
+    with pytest.raises(UnavailableError, match=r"lacks no_such; .*package manager"):
+        postgres_for(stack, None)
+
+
+PROJECT = {
+    "compose.yml": """\
+services:
+  etcd: {image: quay.io/coreos/etcd:v3.5.1, command: "etcd --listen-peer-urls http://0.0.0.0:2380"}
+  app: {image: grafana/grafana}
+  a: &node
+    build: .
+    restart: unless-stopped
+    environment: {PATRONI_POSTGRESQL_DATA_DIR: /other, PATRONI_SUPERUSER_PASSWORD: "${OWN_PASSWORD}"}
+    volumes: [./p.yml:/etc/p.yml]
+  b: {<<: *node, restart: "no"}
+networks: {default: {ipam: {config: [{subnet: 203.0.113.0/24}]}}}
+""",
+    ".env": "OWN_PASSWORD='a b%c'\n",
+    "Dockerfile": 'FROM postgres:16\nCMD ["patroni", "/etc/p.yml"]\n',
+    "p.yml": node("  pg_hba: [host replication r 198.51.100.0/24 md5]\n", "a", "etcd: {host: etcd}"),
+}
+
+
+def test_containers_become_hosts_and_keep_their_mistakes(tmp_path: Path) -> None:
+    stack = read_stack([placed(tmp_path, PROJECT).origin])
+    etcd, first, second = running(stack, "etcd", "patroni")
+    assert (decisive(stack), describe([stack.origin])["version"]) == ([], 16)
+    assert (first.host.address, first.host.text("/etc/p.yml")) == ("203.0.113.12", PROJECT["p.yml"])
+    assert (first.unit.get("Restart"), second.unit.get("Restart")) == ("always", "no")
+    assert (host_facts(first.host)["data"], logins(stack)["superuser"][1]) == ("/other", "a b%c")
+    assert etcd.unit.environment(etcd.host.text) == {
+        "HOSTNAME": "etcd",
+        "ETCD_INITIAL_ADVERTISE_PEER_URLS": "http://203.0.113.11:2380",
+    }
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "yours"),
+    [
+        ('restart: "no"', "mem_limit: 64m", "mem_limit"),
+        ('restart: "no"', "networks: [other]", "no network has all the containers"),
+        ("grafana/grafana", "willfarrell/autoheal", "the service app"),
+        ("[./p.yml", "[wal:/archive, ./p.yml", "containers share /archive"),
+        ("[./p.yml", "[../x.sh:/etc/x.sh, ./p.yml", "x.sh is not among the given files"),
+        ("CMD", "COPY p.yml /q.yml\nRUN sed -i s/a/b/ /q.yml\nCMD", "its Dockerfile changes q.yml"),
+    ],
+)
+def test_what_a_host_cannot_do_for_a_container_is_decisive(
+    tmp_path: Path, old: str, new: str, yours: str
+) -> None:
+    stack = placed(tmp_path, {name: text.replace(old, new) for name, text in PROJECT.items()})
+    assert {one for _, _, one in decisive(stack)} == {yours}
+
+
+@pytest.mark.parametrize(
+    ("new", "reason"),
+    [
+        ("image: ghcr.io/zalando/spilo-16", "no given file configures patroni"),
+        ("build: .\n    env_file: ../outside.env", "outside the given directory"),
+        ("build: .\n    network_mode: host", "an address of its own"),
+    ],
+)
+def test_containers_that_the_files_do_not_describe_are_refused(tmp_path: Path, new: str, reason: str) -> None:
+    with pytest.raises(ConfigError, match=reason):
+        placed(tmp_path, PROJECT | {"compose.yml": PROJECT["compose.yml"].replace("build: .", new)})
+
+
+def test_a_damaged_proxy_file_is_not_dropped_silently(tmp_path: Path) -> None:
+    stack = placed(tmp_path, {"p.yml": node(), "haproxy.cfg": ""})
+    assert decisive(stack) == [("haproxy.cfg", None, "this file has no settings")]
+    with pytest.raises(ConfigError, match="carriage returns"):
+        placed(tmp_path, {"haproxy.cfg": HAPROXY.replace("\n", "\r")})

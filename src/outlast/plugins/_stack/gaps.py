@@ -12,8 +12,11 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast.plugins._stack.facts import statements
+from outlast.plugins._stack.guest.dns import DOCKER_DNS
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
-from outlast.plugins._stack.programs import layers, locate
+from outlast.plugins._stack.packages import PACKAGES
+from outlast.plugins._stack.programs import is_fetched, layers, locate
 
 _OCTET: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)")
@@ -54,6 +57,11 @@ _INCLUDE: Final = re.compile(
 _MEMORY: Final = re.compile(
     r"""\b((shared_buffers|wal_buffers)["']?\s*[:= ]\s*["']?)(\d{1,15}(?:\.\d+)?)(?: ?([kMGT]?B))?"""
 )
+_CONSUL_UI: Final = re.compile(r'\bui_config("?)\s*[:=]?\s*\{[^{}]*\}')
+_NEWER_CONSUL: Final = re.compile(
+    r"\b(ui_config|tls|peering|grpc_tls|auto_config|auto_reload_config|initial_management|agent_recovery|license_path"
+    r'|raft_logstore|use_streaming_backend)"?\s*[:={]'
+)
 _UNITS: Final = {None: 8192, "B": 1, "kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
 
 
@@ -72,6 +80,7 @@ def note_gaps(stack: Stack) -> None:
             ADDRESS.findall(" ".join(re.findall(moving, code_of(file.text), re.MULTILINE | re.IGNORECASE)))
         )
     for host in stack.hosts:
+        _advertise_etcd(stack, host)
         for path, file in sorted(host.files.items()):
             if (
                 file.origin
@@ -80,6 +89,8 @@ def note_gaps(stack: Stack) -> None:
             ):
                 _note_file(stack, host, file, known)
                 host.files[path] = _fitted(stack, file)
+                if "consul" in path and path.endswith((".json", ".hcl")):
+                    host.files[path] = _for_old_consul(stack, host.files[path])
     if stack.live_settings and stack.hosts:
         _note_file(stack, stack.hosts[0], stack.live_settings, known)
         stack.live_settings = _fitted(stack, stack.live_settings)
@@ -98,11 +109,17 @@ def _note_file(stack: Stack, host: StackHost, file: HostFile, known: set[str]) -
                     line=number,
                 )
             elif program not in functions and not _exists(host, program):
+                name = PurePosixPath(program).name
+                fix = f" until you run outlast install {name}" if name in PACKAGES else ""
                 stack.differ(
-                    file.origin, f"{program} is missing", "the command fails in the lab", line=number
+                    file.origin, f"{program} is missing", f"the command fails in the lab{fix}", line=number
                 )
     for number, line in enumerate(code.split("\n"), start=1):
         differ = partial(stack.differ, file.origin, line=number)
+        if re.match(r"\s*(default-)?server(-template)?\s.*\sresolvers\s", line) and not _has_name_server(
+            host, code
+        ):
+            differ("HAProxy asks a DNS server", "the lab has none")
         if _CLOUD.search(line):
             differ("this line calls a cloud or container API", "the lab has no route to it")
         elif not _NOT_DIALLED.search(line) and not line.startswith("Documentation"):
@@ -117,6 +134,25 @@ def _note_file(stack: Stack, host: StackHost, file: HostFile, known: set[str]) -
             and not _exists(host, included[1])
         ):
             differ(f"{included[1]} is missing", "the lab cannot include it")
+
+
+def _has_name_server(host: StackHost, haproxy: str) -> bool:
+    """Return whether HAProxy asks Consul, or the lab's stand-in for Docker."""
+    servers = re.findall(r"(?m)^\s*nameserver\s+\S+\s+(\S+)", haproxy) or [f"{DOCKER_DNS}:53"]
+    is_container = DOCKER_DNS in host.text("/etc/resolv.conf")
+    return any(one.endswith(":8600") or (is_container and one == f"{DOCKER_DNS}:53") for one in servers)
+
+
+def _advertise_etcd(stack: Stack, host: StackHost) -> None:
+    """An etcd that listens everywhere and advertises nothing takes the address of the default route. A lab has none."""
+    text = statements(host).lower().replace("_", "-")
+    listener = re.search(r"listen-peer-urls\W+http://0\.0\.0\.0:(\d+)", text)
+    if listener and "initial-advertise-peer-urls" not in text:
+        line = f"Environment=ETCD_INITIAL_ADVERTISE_PEER_URLS=http://{host.address}:{listener[1]}"
+        host.supply("/etc/systemd/system/etcd.service.d/outlast-address.conf", f"[Service]\n{line}\n")
+        stack.differ(
+            host.name, "etcd finds its address by the default route", "the lab states it", decisive=False
+        )
 
 
 def _commands(file: HostFile, code: str) -> Iterator[tuple[int, str]]:
@@ -197,3 +233,22 @@ def _fitted(stack: Stack, file: HostFile) -> HostFile:
                 "maxconn exceeds this machine's limit on open files", f"the lab lowers it to {connections}"
             )
     return replace(file, content="\n".join(lines).encode("latin-1"))
+
+
+def _for_old_consul(stack: Stack, file: HostFile) -> HostFile:
+    """Return a file for the Consul that ``outlast install`` fetches. It is version 1.7, and rejects newer options."""
+    if not is_fetched("consul"):
+        return file
+    text = _CONSUL_UI.sub(
+        lambda one: ('ui": false' if one[1] else "ui = false") + "\n" * one[0].count("\n"), file.text
+    )
+    for option in _NEWER_CONSUL.findall(code_of(text)):
+        stack.differ(
+            file.origin, option, "the lab's Consul 1.7 does not know it; put yours in /usr/local/bin"
+        )
+    if text == file.text:
+        return file
+    stack.differ(
+        file.origin, "ui_config", "the lab's Consul 1.7 runs without its web interface", decisive=False
+    )
+    return replace(file, content=text.encode())

@@ -13,6 +13,7 @@ from outlast.config.validate import validate
 from outlast.plugins._stack import facts
 from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
+from outlast.plugins._stack.first_boot import supply_first_boots
 from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
@@ -45,6 +46,8 @@ def read_stack(paths: Sequence[str]) -> Stack:
             file=stack.origin,
             hint="add a line such as 'enable patroni.service' to HOST/etc/systemd/system-preset/50-stack.preset",
         )
+    if not running(stack, "patroni"):
+        supply_first_boots(stack)
     note_units(stack)
     _supply_watchdogs(stack)
     _note_virtual_addresses(stack)

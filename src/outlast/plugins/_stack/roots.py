@@ -78,6 +78,12 @@ def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> 
         host.files[path] = HostFile(authority.certificate if is_authority else pem)
 
 
+def postgres_home(host: StackHost) -> str:
+    """Return the home of the user postgres: Red Hat's if the files name it, or else Debian's."""
+    is_red_hat = "/var/lib/pgsql" in statements(host) + " ".join(host.files)
+    return "/var/lib/pgsql" if is_red_hat else "/var/lib/postgresql"
+
+
 def supply_system(host: StackHost, stack: Stack) -> None:
     """Give a host its users, names, sshd and directories."""
     text, facts = statements(host), host_facts(host)
@@ -85,9 +91,7 @@ def supply_system(host: StackHost, stack: Stack) -> None:
     users = dict.fromkeys(("root", SSH_USER, "postgres", "nobody", "nogroup", *sorted(named)))
     ids = {name: place and 990 + place for place, name in enumerate(users)}
     homes = {name: f"/home/{name}" for name in users} | {"root": "/root"}
-    homes["postgres"] = (
-        "/var/lib/pgsql" if "/var/lib/pgsql" in text + " ".join(host.files) else "/var/lib/postgresql"
-    )
+    homes["postgres"] = postgres_home(host)
     names = {other.name: other.address for other in stack.hosts} | stack.names
     own = {
         "/etc/passwd": [f"{name}:x:{ids[name]}:{ids[name]}::{homes[name]}:/bin/bash" for name in users],

@@ -22,6 +22,7 @@ from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
 from outlast.plugins._stack.model import HostFile, Stack
+from outlast.plugins._stack.passwords import fill_passwords
 from outlast.plugins._stack.reader import describe, read_stack
 from outlast.plugins._stack.section import STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
@@ -153,6 +154,7 @@ class AsWrittenSystem(System[StackCluster]):
         """Make the hosts, and return once the cluster is healthy and takes writes at its entry point."""
         stack = read_stack(facts_of(spec)["files"])
         postgres = programs.postgres_for(stack, spec.version)
+        fill_passwords(stack)
         passfile = _supply_passwords(lab, spec, stack).passfile
         await hosts.make_hosts(lab, stack, postgres)
         await lab.hosts[CLIENT_HOST].put(credentials.PASSFILE, passfile.read_bytes())

@@ -13,7 +13,7 @@ from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._stack.collect import remote
 from outlast.plugins._stack.directory import BYTES_MAX, FILES_MAX
 from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES
-from outlast.plugins._stack.model import FIRST_BOOT, HostFile, StackHost
+from outlast.plugins._stack.model import HostFile, StackHost
 from outlast.plugins._stack.services import HostService, dig, services_of, supply_units
 
 NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}"
@@ -173,11 +173,6 @@ class CollectedHost:
         for service in services:
             if service.program == "patroni":
                 await self._read_patroni(service)
-        managers = {one.program for one in services} & {"postgres", "patroni"}
-        if managers == {"postgres"} and FIRST_BOOT not in self.files:
-            self.notes.append(
-                f"before a drill, add {self.name}{FIRST_BOOT}, which must create or clone its server"
-            )
         if not any(one.program == "postgres" and one.config in self._in_data for one in services):
             for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
                 text = self.files.pop(path, "")

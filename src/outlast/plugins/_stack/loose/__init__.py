@@ -9,16 +9,30 @@ from ipaddress import IPv4Interface
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast.plugins._stack.first_boot import supply_first_boots
 from outlast.plugins._stack.gaps import ADDRESS, code_of
+from outlast.plugins._stack.loose.containers import place_containers
 from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile, gather, kinds_in
 from outlast.plugins._stack.loose.patroni import place_patroni
-from outlast.plugins._stack.loose.proxies import backends, learn_addresses, place_proxies
+from outlast.plugins._stack.loose.proxies import backends, learn_addresses, place_pgpool_files, place_proxies
 from outlast.plugins._stack.loose.servers import place_backends, place_repmgr
 from outlast.plugins._stack.loose.site import LooseSite, remote
 from outlast.plugins._stack.model import CLIENT, Stack, StackHost
 from outlast.sdk import ConfigError
 
 _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
+_TOOLING: Final = re.compile(
+    r"(vagrant|docker|make|jenkins)file.*|.*\.(png|zip|gz|docx|pptx|xlsx|rpm|deb)|ansible\.cfg|.*\.(sql|tf|tfvars|csv|drawio|repo|list)"
+)
+_MAIN_FILE: Final = re.compile(r"patroni|repmgr|pgpool|haproxy|pgbouncer|keepalived|vip-manager|etcd|pg_hba")
+_INSTALLS: Final = re.compile(r"\b(apt(-get)?|yum|dnf|zypper|pip3?)( +-\S+)* +install\b")
+_CHANGES_CLUSTER: Final = re.compile(
+    r"edit-config|PATCH\b.*/config|(?i:alter system|set +synchronous_commit)|crontab|/etc/cron|vrrp_instance|softdog"
+    r"|systemctl +(disable|mask).*(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer)"
+    r"|(\bsed +-i|\btee\b|>).*(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer|keepalived|postgresql|pg_hba|sysctl)"
+    r"[\w/.-]*\.(ya?ml|conf|cfg|ini|json|service)"
+)
+"""Commands with which a set-up script makes production differ from the other files."""
 
 
 def holds_own_files(paths: Sequence[str]) -> bool:
@@ -36,6 +50,33 @@ def place(paths: Sequence[str]) -> Stack:
             "there is no configuration of Patroni, repmgr or Pgpool-II to run", file=paths[0], hint=TRANSLATE
         )
     site = LooseSite(stack, files)
+    if not place_containers(site):
+        _place_by_address(site, manager)
+    for file in files:
+        if file.file.origin not in site.placed and file.code.strip():
+            site.note(
+                file,
+                "no file says where this one belongs",
+                "the lab leaves it out",
+                decisive=_may_matter(site, file),
+            )
+        elif file.file.origin not in site.placed and _MAIN_FILE.search(file.path.name):
+            site.note(file, "this file has no settings", "the lab leaves it out", decisive=True)
+    _finish_network(site)
+    return stack
+
+
+def _may_matter(site: LooseSite, file: LooseFile) -> bool:
+    """Return whether a file that no other one names can still change a failover."""
+    if file.kind or _CHANGES_CLUSTER.search(file.code):
+        return True
+    if site.subnet:  # a Compose file names all that its containers get
+        return False
+    return not (_TOOLING.fullmatch(file.path.name.lower()) or _INSTALLS.search(file.code))
+
+
+def _place_by_address(site: LooseSite, manager: str) -> None:
+    stack, files = site.stack, site.files
     for file in site.of("hosts"):
         site.placed.add(file.file.origin)
         for address, *names in map(str.split, file.find(rf"^{ADDRESS.pattern}(?:[ \t]+[A-Za-z0-9][\w.-]*)+")):
@@ -52,17 +93,15 @@ def place(paths: Sequence[str]) -> Stack:
         _place_named(site, host, rest)
         if any(file.find(r"\b(ssh|scp|rsync)\b") for file in files) or manager == "repmgr":
             site.run(host, "ssh", None, "")
-    for file in files:
-        if file.file.origin not in site.placed and file.code.strip():
-            site.note(file, "no file says where this one belongs", "the lab leaves it out", decisive=True)
+    place_pgpool_files(site)
+    if manager != "patroni":
+        supply_first_boots(stack)
     stack.differ(
         stack.origin,
         "no file says which services are enabled",
         "the lab starts all of them at boot",
         decisive=False,
     )
-    _finish_network(site)
-    return stack
 
 
 def _place_named(site: LooseSite, host: StackHost, files: Sequence[LooseFile]) -> None:

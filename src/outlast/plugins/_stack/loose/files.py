@@ -18,13 +18,17 @@ from outlast.plugins._stack.directory import BYTES_MAX, read_file
 from outlast.plugins._stack.gaps import code_of
 from outlast.plugins._stack.guest.units import Unit
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.patroni_variables import with_variables
 from outlast.plugins._stack.services import HostService, services_of
 from outlast.plugins.postgres.importers._other_files import _NOT_CONFIGURATION, _OWN_FILE, _files_below
 from outlast.sdk import ConfigError, Source
 
 PRESET: Final = "/etc/systemd/system-preset/50-outlast.preset"
 TRANSLATE: Final = "'outlast import FILES --out cluster.yaml' translates such files to a cluster file"
+_VARIABLE: Final = re.compile(r"""\b(PATRONI_\w+)=["']?([^\s"]*[^\s"'])""")
+_TEMPLATES: Final = (".in", ".j2", ".tpl", ".tmpl", ".template")
 _IMPORTED: Final = (
+    "compose",
     "patroni",
     "patronictl",
     "repmgr",
@@ -52,6 +56,8 @@ class LooseFile:
 
     file: HostFile
     kind: str = ""
+    variables: LooseFile | None = None
+    """The unit or environment file whose PATRONI_* variables override it."""
 
     @property
     def path(self) -> Path:
@@ -71,7 +77,10 @@ class LooseFile:
     @cached_property
     def yaml(self) -> Any:
         """Its content as YAML. Raises ConfigError."""
-        return merged(dict(self.source.yaml([]).data))
+        document: Any = merged(dict(self.source.yaml([]).data))
+        return with_variables(
+            document, dict(_VARIABLE.findall(self.variables.code if self.variables else ""))
+        )
 
     @cached_property
     def settings(self) -> dict[str, str]:
@@ -92,7 +101,7 @@ class LooseFile:
 
     def rewritten(self, text: str) -> LooseFile:
         """Return a copy for another host. Its lines keep their numbers, so messages still name the original."""
-        return LooseFile(HostFile(text.encode(), self.file.origin), self.kind)
+        return LooseFile(HostFile(text.encode(), self.file.origin), self.kind, self.variables)
 
     def refusal(self, reason: str, hint: str = TRANSLATE) -> ConfigError:
         """Return the error for a file that cannot run."""
@@ -138,6 +147,8 @@ def _listed(paths: Sequence[str]) -> Iterator[tuple[Path, Path]]:
         below = list(_files_below(given))
         below += [path for parent in sorted({one.parent for one in below}) for path in parent.glob(".p*pass")]
         for path in below:
+            if path.suffix in _TEMPLATES and path.with_suffix("") in below:
+                continue  # its rendered file is beside it
             if re.search("user.*txt", path.name) or not _NOT_CONFIGURATION.fullmatch(path.name.lower()):
                 yield path, given
 
@@ -149,6 +160,10 @@ def _kind(loose: LooseFile) -> str:
         or loose.path.suffix in (".sh", ".sql")
     ):
         return ""
+    if "\r" in loose.file.text.strip() and "\n" not in loose.file.text.strip():
+        raise loose.refusal("its lines end in carriage returns only", "save it with Unix line endings")
+    if loose.path.name.endswith("pool_hba.conf"):  # it has the format of PostgreSQL's
+        return ""
     kind = next((kind for kind, pattern in _OTHER_KINDS.items() if loose.find(pattern)), "")
     if loose.find(r"^\[Service\]"):
         kind = "unit" if loose.path.suffix == ".service" else ""
@@ -159,7 +174,7 @@ def _kind(loose: LooseFile) -> str:
             kind = "helm" if loose.path.match("*values*.y*ml") else ""
     if kind == "manifest" or kind not in ("", "unit", *_IMPORTED, *_OTHER_KINDS):
         raise loose.refusal(f"this file ({kind}) describes a deployment, so it cannot run as written")
-    for number, line in enumerate(loose.code.split("\n") if kind else (), start=1):
+    for number, line in enumerate(loose.code.split("\n") if kind not in ("", "compose") else (), start=1):
         is_consuls = kind in ("consul", "unit") and re.search(
             r"\{\{ *Get", line
         )  # Consul renders these itself

@@ -4,28 +4,31 @@ from __future__ import annotations
 
 import re
 import shlex
+from dataclasses import replace
 from pathlib import PurePosixPath
 from typing import Final
 
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.proxies import backends
-from outlast.plugins._stack.loose.site import OPEN_RULES, PASSWORD, LooseSite, extend_unit, remote, swapped
+from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, extend_unit, remote, swapped
 from outlast.plugins._stack.loose.stores import hosts_in, members, place_store, store_of
 from outlast.plugins._stack.model import StackHost
+from outlast.plugins._stack.passwords import RANDOM_PASSWORD
 from outlast.plugins._stack.services import dig
 
 _SEED: Final = "/etc/outlast/data"
 """Files that belong in the data directory, which must be empty until initdb has run."""
 _INITDB: Final = "/etc/outlast/initdb.sh"
+_OWN_VARIABLE: Final = r"PATRONI_(?:NAME|\w+_CONNECT_ADDRESS)="
 _OWN_ADDRESS: Final = re.compile(r"""\b(listen|connect_address|proxy_address|self_addr)["']?: *\S+""")
 
 
 def place_patroni(site: LooseSite) -> None:
     """Add Patroni's nodes and their store. Raises ConfigError."""
-    files = site.of("patroni")
+    files = _with_variables(site)
     first = files[0]
     nodes = [
-        (site.add_node(file, _own_names(file), str(file.yaml.get("name", "db1"))), file) for file in files
+        (site.add_node(file, _own_names(file), str(file.yaml.get("name") or "db1")), file) for file in files
     ]
     listings = backends(site)
     if len(files) == 1:
@@ -35,6 +38,8 @@ def place_patroni(site: LooseSite) -> None:
             *(list(members(one).values()) for one in site.of("etcd")),
         ]
     for host, address in site.add_other_nodes(first, *listings):
+        if first.variables and first.variables.find(_OWN_VARIABLE):
+            raise first.variables.refusal(f"{host.name} has no such file", "add the variables of each node")
         nodes.append((host, _copy(first, host.name, address)))
         if first.find(
             r"(?i)\b(no(failover|sync|stream): *(true|on|yes)|failover_priority|replicatefrom|partner_addrs)"
@@ -51,6 +56,12 @@ def place_patroni(site: LooseSite) -> None:
         site.placed.add(live.file.origin)
     for host, file in nodes:
         unit = site.run(host, "patroni", file, "/etc/patroni/patroni.yml")
+        if file.variables and not file.variables.kind:
+            own = re.findall(
+                r"(?m)^EnvironmentFile=-?(\S+)", host.text(f"/etc/systemd/system/{unit}.service")
+            )
+            for path in own[:1] if host.matching(f"*/{unit}.service") else ["/etc/patroni_env.conf"]:
+                site.put(host, path, file.variables)
         _supply_logins(site, host, file, unit)
         _place_server_files(site, host, file)
         if host.matching(f"{_SEED}/*"):
@@ -67,6 +78,19 @@ def place_patroni(site: LooseSite) -> None:
             "the standbys copy the primary's",
             decisive=True,
         )
+
+
+def _with_variables(site: LooseSite) -> list[LooseFile]:
+    """Return a file for each node. One patroni.yml may serve all, with a unit or an environment file for each."""
+    files = site.of("patroni")
+    setters = [
+        one
+        for one in site.of("unit", "")
+        if one.find(r"^(Environment=.*)?PATRONI_\w+=") and not one.file.text.startswith("#!")
+    ]
+    if len(setters) == 1 or (setters and len(files) == 1 and all(one.find(_OWN_VARIABLE) for one in setters)):
+        return [replace(file, variables=setter) for file in files for setter in setters]
+    return files
 
 
 def _own_names(file: LooseFile) -> list[str]:
@@ -99,7 +123,7 @@ def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str)
         return  # any such variable would hide this older spelling from Patroni
     for role, user in (("superuser", "postgres"), ("replication", replicator), ("rewind", "")):
         logins = [dig(section, "authentication", role) for section in sections]
-        for key, value in (("username", user), ("password", PASSWORD)):
+        for key, value in (("username", user), ("password", RANDOM_PASSWORD)):
             variable = f"PATRONI_{role}_{key}".upper()
             is_stated = any(dig(login, key) for login in logins) or any(
                 variable in one.code for one in site.files

@@ -6,11 +6,13 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from outlast.plugins._stack.first_boot import with_units
 from outlast.plugins._stack.gaps import ADDRESS
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.site import LooseSite, remote, swapped
 from outlast.plugins._stack.loose.stores import hosts_in
 from outlast.plugins._stack.model import StackHost
+from outlast.plugins._stack.passwords import pgpool_logins
 from outlast.plugins.postgres.importers.haproxy_file import _OTHER_PORTS, Server, read_sections
 
 _BIND: Final = r"^\s*bind\s+([\w.*-]*:\d+)"
@@ -229,13 +231,18 @@ def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
         list(peers.values()) or floating,
         lambda file: hosts_in(file.settings.get("listen_addresses")),
     )
-    for _, host, _, path in [one for one in site.started if one[0] == "pgpool"]:
+
+
+def place_pgpool_files(site: LooseSite) -> None:
+    """Give each Pgpool-II the files beside its main one. Call it once the files with passwords are placed."""
+    for _, host, main, path in [one for one in site.started if one[0] == "pgpool"]:
+        logins = pgpool_logins(with_units(site.stack))
         directory = path.rpartition("/")[0]
-        for number in [number for number in peers if peers[number] is host]:
+        for number in [number for number, name in _watchdogs(main).items() if site.find(name) is host]:
             host.supply(f"{directory}/pgpool_node_id", f"{number}\n")
         for name, text in {
             "pcp.conf": "",
-            "pool_passwd": "",
+            "pool_passwd": "".join(f"{user}:TEXT{word}\n" for user, word in logins.items()),
             "pool_hba.conf": "host all all 0.0.0.0/0 md5\n",
         }.items():
             if file := site.pick(host, [one for one in site.files if one.path.name.endswith(name)]):
@@ -246,6 +253,6 @@ def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
                 site.note(
                     site.of("pgpool")[0],
                     f"there is no {name}",
-                    f"the lab supplies {'an open' if text else 'an empty'} one",
+                    "the lab supplies one for its roles" if text else "the lab supplies an empty one",
                     decisive=is_needed,
                 )

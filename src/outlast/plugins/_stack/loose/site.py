@@ -16,8 +16,6 @@ from outlast.plugins._stack.model import CLIENT, HostFile, Stack, StackHost
 from outlast.plugins.postgres.importers._topology import WILDCARDS, in_other_domains, machine_of
 
 HOSTS_MAX: Final = 32
-PASSWORD: Final = "outlast-lab"
-"""Stands in for a stripped password. Nothing outside the lab can reach the hosts."""
 OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"
 _RULE: Final = re.compile(
     rf"\bhost(?:ssl|nossl)?[ \t]+(\S+)[ \t]+(\S+)[ \t]+(all|samenet|{ADDRESS.pattern}(?:/\d+|[ \t]+[\d.]+))[ \t]+(\w+)"
@@ -55,6 +53,8 @@ class LooseSite:
         virtual: The addresses that move between hosts.
         networks: The subnets that are larger than a /24.
         started: Each enabled program with its host, and its file with the path.
+        subnet: Where all free addresses must be, if the files decide that.
+        top: The directory that holds all files.
         placed: The origins of the files that were used.
     """
 
@@ -65,10 +65,11 @@ class LooseSite:
         self.virtual: list[str] = []
         self.networks: list[IPv4Network] = []
         self.started: list[tuple[str, StackHost, LooseFile, str]] = []
+        self.subnet: IPv4Network | None = None
         self.placed: set[str] = set()
         self.rules: list[_HostRule] = []
         self._labels: dict[str, set[str]] = {}
-        self._top = os.path.commonpath([file.path.absolute().parent for file in files])
+        self.top = os.path.commonpath([file.path.absolute().parent for file in files])
         ordered = self.of("patroni", "repmgr") + files
         self._written = remote(one for file in ordered for one in ADDRESS.findall(_RULE.sub("", file.code)))
         for file in self.of("patronictl", "patroni", "pg_hba"):
@@ -161,7 +162,7 @@ class LooseSite:
         self.stack.names |= {
             name: host.address for name in names if _NAME.fullmatch(name) and not self.find(name)
         }
-        others = [self._words(other) for other in self.of(file.kind) if other is not file]
+        others = [self._words(other) for other in self.of(file.kind) if other.file is not file.file]
         self._labels[host.name] = self._words(file).difference(*others) if others else set()
         return host
 
@@ -212,11 +213,16 @@ class LooseSite:
         networks += [
             rule.address.network for rule in self.rules if rule.admits and rule.address.network[0].packed[0]
         ]
+        networks = [self.subnet] if self.subnet else networks
         taken = {*self._written, *self.stack.names.values(), *([] if is_node else self.replicas())}
         offered = (
             str(one) for net in networks for one in islice(net.hosts(), 10 * (net.prefixlen <= 24), 250)
         )
         free = [one for one in remote(offered) if one not in taken]
+        if not free:
+            raise self.files[0].refusal(
+                f"{networks[0]} has no free address for the lab", "use a larger subnet"
+            )
         return max(free, key=lambda one: (self._admits(one, is_node), self._admits(one, False)))
 
     def add_virtual(self, written: str) -> None:
@@ -228,7 +234,7 @@ class LooseSite:
             self.stack.names[self.unused_name("vip", str(address.ip))] = str(address.ip)
 
     def _words(self, file: LooseFile) -> set[str]:
-        path = os.path.relpath(file.path, self._top).lower()
+        path = os.path.relpath(file.path, self.top).lower()
         return {
             word
             for pattern in (r"[^/._]+", r"[a-z]+\d*", r"[1-9]\d*", ADDRESS)
@@ -288,6 +294,7 @@ class LooseSite:
         """Enable a program and return its unit's name. Its file goes where the user's unit reads it, or to path."""
         name = name or program
         units = [unit for unit in self.of("unit") if unit.service.program == program]
+        units = [unit for unit in units if file and unit is file.variables] or units
         if unit := file if file and file.kind == "unit" else self.pick(host, units, file):
             name = name if self.owners(unit) and name in unit.path.stem else unit.service.unit.name
             self.put(host, f"/etc/systemd/system/{name}.service", unit)
@@ -295,11 +302,16 @@ class LooseSite:
         if file and file is not unit:
             self.put(host, path, file)
             self.started.append((program, host, file, path))
-            if tree := re.search(r"([^/]+)/etc/", os.path.relpath(file.path, self._top).lower()):
+            if tree := re.search(r"([^/]+)/etc/", os.path.relpath(file.path, self.top).lower()):
                 self._labels.setdefault(host.name, set()).update(() if self.owners(file) else tree.groups())
-        if (line := f"enable {name}.service\n") not in host.text(PRESET):
-            host.files[PRESET] = HostFile((host.text(PRESET) + line).encode())
+        enable(host, name)
         return name
+
+
+def enable(host: StackHost, name: str) -> None:
+    """Make a service start at boot."""
+    if (line := f"enable {name}.service\n") not in host.text(PRESET):
+        host.files[PRESET] = HostFile((host.text(PRESET) + line).encode())
 
 
 def _path_in(unit: LooseFile, usual: str) -> str:

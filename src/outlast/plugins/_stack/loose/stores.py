@@ -81,7 +81,7 @@ def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -
                 raise file.refusal(f"several members of {program} share one address")
     hosts = [host for host in site.stack.hosts if host.name in ports]
     if not files:
-        _supply(site, first, program, hosts, ports)
+        supply_store(site, program, hosts, ports, has_tls="https" in str(first.yaml[section]))
         lab = f"the lab runs it on {', '.join(ports)}"
         site.note(first, f"there is no {program} configuration", lab)
         if not remote(hosts_in(endpoints)):
@@ -107,9 +107,9 @@ def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -
 
 
 def _own_etcd(file: LooseFile) -> list[str]:
-    urls = file.find(_option("initial-advertise-peer-urls")) + file.find(
-        _option("(?:advertise|listen)-(?:client|peer)-urls")
-    )
+    """Return what a member calls its host. It can advertise a wrong address, but not listen on one."""
+    urls = file.find(_option("listen-(?:client|peer)-urls"))
+    urls += file.find(_option("initial-advertise-peer-urls")) + file.find(_option("advertise-client-urls"))
     return remote(hosts_in(",".join(urls)))
 
 
@@ -208,10 +208,10 @@ def _place_zookeeper(site: LooseSite, files: Sequence[LooseFile], named: Sequenc
         )
 
 
-def _supply(
-    site: LooseSite, patroni: LooseFile, program: str, hosts: Sequence[StackHost], ports: dict[str, int]
+def supply_store(
+    site: LooseSite, program: str, hosts: Sequence[StackHost], ports: dict[str, int], *, has_tls: bool
 ) -> None:
-    has_tls = "https" in str(patroni.yaml[store_of(patroni)[0]])
+    """Run a store with default settings. ports: the clients', by host."""
     for number, host in enumerate(hosts, start=1):
         if program == "zookeeper":
             text = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\n"

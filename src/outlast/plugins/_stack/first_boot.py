@@ -1,0 +1,215 @@
+"""Supplies what an administrator does by hand without Patroni: create the primary, clone it, and register the nodes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import PurePosixPath
+from shlex import join, quote
+from typing import Final
+
+from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
+from outlast.plugins._stack.passwords import password_of, pgpool_logins
+from outlast.plugins._stack.roots import postgres_home
+from outlast.plugins._stack.services import running, services_of, supply_units
+from outlast.plugins.postgres.importers.conf_file import connection_options
+from outlast.sdk import ConfigError
+
+_HEAD: Final = """\
+#!/bin/bash
+set -e
+# The first commits cannot wait for a synchronous standby.
+export PGOPTIONS='-c synchronous_commit=local'
+data={data}
+given=$(mktemp -d)
+mkdir -p "$data"
+chmod 700 "$data"
+find "$data" -mindepth 1 -maxdepth 1 -exec mv -t "$given" {{}} +"""
+_RESTORE: Final = """\
+if [ -f "$given/postgresql.auto.conf" ]; then
+  echo >> "$given/postgresql.auto.conf"
+  sed -n '/^primary_/p' "$data/postgresql.auto.conf" >> "$given/postgresql.auto.conf"
+fi
+cp -R "$given/." "$data/"
+"""
+"""Puts the user's files back, and keeps the connection to the primary that cloning has added."""
+
+
+def repmgr_login(settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the options of repmgr's ``conninfo``, with their defaults."""
+    login = {"host": "", "port": "5432", "user": "postgres"} | connection_options(
+        settings.get("conninfo", "")
+    )
+    return {"dbname": login["user"]} | login
+
+
+def with_units(stack: Stack) -> Stack:
+    """Return a copy whose hosts have the default units, so that its services can be read."""
+    hosts = [replace(host, files=dict(host.files)) for host in stack.hosts]
+    for host in hosts:
+        supply_units(host)
+    return replace(stack, hosts=hosts)
+
+
+def supply_first_boots(stack: Stack) -> None:
+    """Give a script to each host that runs PostgreSQL without Patroni, unless it has one."""
+    complete = with_units(stack)
+    names = {one.host.name for one in running(complete, "postgres")}
+    servers = {host.name: _NewServer(host) for host in complete.hosts if host.name in names}
+    lacking = [host for host in stack.hosts if host.name in names and FIRST_BOOT not in host.files]
+    if not lacking or running(complete, "patroni"):
+        return
+    primary = next(iter(servers.values()))
+    passwords = {
+        user: password_of(complete, user)
+        for user in ("postgres", *(one.replicator for one in servers.values()))
+    }
+    passwords |= pgpool_logins(complete)
+    if primary.repmgrd:
+        user = primary.login["user"]
+        passwords[user] = primary.login.get("password") or password_of(complete, user)
+    has_pgpass = any(host.matching("*pgpass") for host in stack.hosts)
+    for host in lacking:
+        server = servers[host.name]
+        host.supply(FIRST_BOOT, "\n".join([*server.script(complete, primary, passwords), ""]))
+        stack.differ(
+            stack.origin,
+            "there is no first-boot.sh",
+            "the lab supplies one that sets up replication, with superuser roles",
+            decisive=False,
+        )
+        if server.is_witness:
+            stack.differ(
+                host.name, "its name suggests a witness", "the lab registers it as one", decisive=False
+            )
+        if server is not primary and not server.follows(stack, primary):
+            stack.differ(
+                host.name, "it replicates from another host", f"in the lab it follows {primary.host.name}"
+            )
+    for host in () if has_pgpass else stack.hosts:
+        host.supply(
+            f"{postgres_home(host)}/.pgpass", "".join(_pgpass_line(*login) for login in passwords.items())
+        )
+        stack.differ(
+            stack.origin,
+            "there is no .pgpass",
+            "the lab supplies one for the manager's roles",
+            decisive=False,
+        )
+
+
+class _NewServer:
+    """A host whose PostgreSQL has no data yet. settings: with those of ALTER SYSTEM. upstream: its primary_conninfo."""
+
+    def __init__(self, host: StackHost) -> None:
+        services, facts = {one.program: one for one in services_of(host)}, host_facts(host)
+        self.host, self.data, self.port = host, facts["data"].rstrip("/"), facts["port"]
+        self.postgres, self.repmgrd = services["postgres"], services.get("repmgrd")
+        altered = replace(self.postgres, config=f"{self.data}/postgresql.auto.conf")
+        self.settings = self.postgres.settings() | altered.settings()
+        self.upstream = connection_options(self.settings.get("primary_conninfo", "").replace("''", "'"))
+        self.repmgr = self.repmgrd.settings() if self.repmgrd else {}
+        self.login = repmgr_login(self.repmgr)
+
+    @property
+    def is_witness(self) -> bool:
+        """Whether the name of its repmgr node or file says so."""
+        file = PurePosixPath(self.host.source(self.repmgrd.config).file).name if self.repmgrd else ""
+        return "witness" in f"{self.repmgr.get('node_name')} {file}"
+
+    @property
+    def replicator(self) -> str:
+        """The role that it replicates as."""
+        if self.repmgrd:
+            return self.repmgr.get("replication_user") or self.login["user"]
+        admitted = re.findall(r"(?m)^\s*host\w*\s+\S*replication\S*\s+(?!all\s)(\w+)", statements(self.host))
+        return self.upstream.get("user") or next(iter(admitted), "repl")
+
+    def follows(self, stack: Stack, primary: _NewServer) -> bool:
+        """Return whether its files name no other upstream than the primary."""
+        address = stack.address_of(self.upstream.get("host", primary.host.name))
+        return any(address == str(one.ip) for one in primary.host.addresses)
+
+    def script(self, stack: Stack, primary: _NewServer, passwords: Mapping[str, str]) -> Iterator[str]:
+        """Yield the lines of its script."""
+        if not self.data:
+            raise ConfigError(
+                f"no file says where the data directory of {self.host.name} is",
+                file=stack.origin,
+                hint=f"add its postgresql.conf, or {self.host.name}{FIRST_BOOT}",
+            )
+        repmgr = join(["repmgr", "-f", self.repmgrd.config]) if self.repmgrd else ""
+        login = primary.login
+        source = join(["-h", login["host"], "-p", login["port"], "-U", login["user"], "-d", login["dbname"]])
+        yield _HEAD.format(data=quote(self.data))
+        if self is primary or self.is_witness:
+            yield from self._create(passwords)
+        elif repmgr:
+            if "password" in login:
+                yield f"export PGPASSWORD={quote(login['password'])}"
+            yield f"{repmgr} {source} --fast-checkpoint standby clone"
+        else:
+            yield self._base_backup(stack, primary)
+        yield from self._configure()
+        yield f"sudo systemctl start {quote(self.postgres.unit.name)}"
+        if repmgr:
+            role = "primary" if self is primary else f"{source} witness" if self.is_witness else "standby"
+            yield f"{repmgr} {role} register"
+
+    def _create(self, passwords: Mapping[str, str]) -> Iterator[str]:
+        """Single-user mode needs no rule in pg_hba.conf."""
+        commands = [
+            f"{'ALTER' if user == 'postgres' else 'CREATE'} USER {_identifier(user)} "
+            f"SUPERUSER REPLICATION PASSWORD {_literal(password)}"
+            for user, password in passwords.items()
+        ]
+        if hashing := self.settings.get("password_encryption"):
+            commands.insert(0, f"SET password_encryption = {_literal(hashing)}")
+        if self.login["dbname"] != "postgres":
+            commands.append(f"CREATE DATABASE {_identifier(self.login['dbname'])}")
+        yield 'initdb -N --auth-host=scram-sha-256 -D "$data"'
+        single = 'postgres --single -D "$data" -c exit_on_error=on -c log_min_error_statement=panic postgres'
+        yield f"printf '%s\\n' {join(commands)} | {single}"
+
+    def _base_backup(self, stack: Stack, primary: _NewServer) -> str:
+        name = self.upstream.get("application_name") or _backend_name(stack, self.host)
+        stated = self.upstream.get("host") if self.follows(stack, primary) else ""
+        source = f"host={stated or primary.host.name} port={primary.port}"
+        source += f" user={self.replicator} application_name={name}"
+        slot = ["-C", "-S", slot_name] if (slot_name := self.settings.get("primary_slot_name")) else []
+        password = quote(password_of(stack, self.replicator))
+        return f"PGPASSWORD={password} " + join(
+            ["pg_basebackup", "-NR", "-c", "fast", *slot, "-d", source, "-D", self.data]
+        )
+
+    def _configure(self) -> Iterator[str]:
+        config = PurePosixPath(self.postgres.config)
+        if config.parent != PurePosixPath(self.data):  # as Debian's pg_createcluster does
+            yield 'rm -f "$data/postgresql.conf" "$data/pg_hba.conf"'
+        yield _RESTORE
+        for directory in re.findall(r"(?m)^\s*include_dir[\s=]+'(.+?)'", self.host.text(str(config))):
+            yield join(["mkdir", "-p", str(config.parent / directory)])
+
+
+def _backend_name(stack: Stack, host: StackHost) -> str:
+    """Return the application name under which Pgpool-II expects a standby."""
+    for settings in (one.settings() for one in running(stack, "pgpool")):
+        for key, value in settings.items():
+            if key.startswith("backend_hostname") and stack.address_of(value) == host.address:
+                return settings.get(key.replace("hostname", "application_name")) or host.name
+    return host.name
+
+
+def _pgpass_line(user: str, password: str) -> str:
+    escaped = re.sub(r"[\\:]", r"\\\g<0>", password)
+    return f"*:*:*:{user}:{escaped}\n"
+
+
+def _identifier(text: str) -> str:
+    return '"' + text.replace('"', '""') + '"'
+
+
+def _literal(text: str) -> str:
+    return "'" + text.replace("'", "''") + "'"

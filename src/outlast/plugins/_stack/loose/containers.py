@@ -1,0 +1,397 @@
+"""Places the files of a Compose project under Patroni: each container becomes a host that runs its command."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Network
+from pathlib import Path
+from shlex import join, quote
+from typing import Final
+
+from outlast.plugins._stack.gaps import ADDRESS
+from outlast.plugins._stack.guest.dns import DOCKER_DNS
+from outlast.plugins._stack.guest.units import split
+from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile
+from outlast.plugins._stack.loose.site import LooseSite, enable
+from outlast.plugins._stack.loose.stores import supply_store
+from outlast.plugins._stack.model import HostFile, StackHost
+from outlast.plugins.compose.importer.compose_environment import _PACKAGE, _TAG
+from outlast.plugins.compose.importer.compose_files import load_project
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.container_files import _IMAGE_FOLDER
+from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
+from outlast.plugins.compose.importer.purpose import SERVER
+from outlast.plugins.compose.importer.selection import Classified, classify
+from outlast.plugins.compose.importer.variables import Text, _real_passwords
+from outlast.plugins.postgres.importers.draft import words_of
+
+_START: Final = "/etc/outlast/container.sh"
+_VARIABLES: Final = "/etc/outlast/container.env"
+_DATA_VARIABLE: Final = "PATRONI_POSTGRESQL_DATA_DIR"
+_COMMANDS: Final = {
+    "patroni": "patroni {}",
+    "haproxy": "haproxy -W -db -f {}",
+    "pgbouncer": "pgbouncer {}",
+    "pgpool": "pgpool -n -f {}",
+    "etcd": "etcd",
+    "consul": "consul agent -dev -client 0.0.0.0 -config-dir=/consul/config",
+    "zookeeper": "",
+}
+"""What each program's usual image runs. The braces stand for its file."""
+_RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
+_UNDERSTOOD: Final = re.compile(
+    r"image|build|command|entrypoint|environment|env_file|volumes|networks|links|hostname|container_name|restart"
+    r"|working_dir|deploy|profiles|extends|user|ports|expose|depends_on|healthcheck|labels|logging|platform|pull_policy|tty"
+    r"|stdin_open|shm_size|ulimits|init|cap_add|stop_grace_period|x-.*"
+)
+"""The keys of a service that the lab honours, or that do not change a failover."""
+_INTERFERES: Final = re.compile(
+    r"keepalived|vip-manager|autoheal|confd|docker\.sock|patronictl|etcdctl|edit-config|(?i:alter system)"
+)
+_DOCKER_POOLS: Final = (IPv4Network("172.16.0.0/12"), IPv4Network("192.168.0.0/16"))
+_BITNAMI_ETCD: Final = {
+    "ETCD_LISTEN_CLIENT_URLS": "http://0.0.0.0:2379",
+    "ETCD_ADVERTISE_CLIENT_URLS": "http://127.0.0.1:2379",
+}
+
+
+def place_containers(site: LooseSite) -> bool:
+    """Add a host for each container of the cluster. Return False if no server is in one. Raises ConfigError."""
+    with _real_passwords():
+        members = classify(list(_containers(site)))
+        has_patroni = any(_program(one) == "patroni" for one in members)
+        if not has_patroni and any(one.purpose == SERVER for one in members):
+            raise site.of("compose")[0].refusal(
+                "this file describes a deployment without Patroni, so it cannot run as written"
+            )
+        for member in members:
+            if not has_patroni or not _program(member):
+                _note_left_out(site, member)
+        if not has_patroni:
+            return False
+        file = site.of("compose")[0]
+        site.subnet = _subnet(site, next(one.container for one in members if _program(one) == "patroni"))
+        site.networks.append(site.subnet)
+        hosts = [_ContainerHost(site, file, one.container, _program(one)) for one in members if _program(one)]
+        for host in hosts:
+            host.place()
+            host.note_shared_volumes(hosts)
+    if keepers := [one.host for one in hosts if one.program == "zookeeper"]:
+        supply_store(site, "zookeeper", keepers, {host.name: 2181 for host in keepers}, has_tls=False)
+        site.note(file, "ZooKeeper's image configures it", "the lab uses default settings")
+    if not set.intersection(*(one.networks() for one in hosts)):
+        site.note(file, "no network has all the containers", "the lab's hosts share one", decisive=True)
+    site.note(
+        file,
+        "the programs run in containers",
+        "each is a host with this machine's programs instead of its image, and its name always resolves",
+    )
+    return True
+
+
+def _containers(site: LooseSite) -> Iterator[Container]:
+    """Yield what ``docker compose up`` starts for each file. One that repeats a service's name is left out."""
+    names: set[str] = set()
+    for file in sorted(site.of("compose"), key=lambda one: (len(one.path.parts), len(one.path.name))):
+        _require_inside(site, file, file.path.with_name(".env"))
+        project = load_project([file.source])
+        services = as_mapping(project.model.get("services"))
+        if project.missing:
+            raise project.missing[0].at.error("refers to a file that does not exist")
+        if file.file.origin in site.placed or names & services.keys():
+            continue
+        names |= services.keys()
+        site.placed |= {file.file.origin, project.override or ""}
+        active = set(words_of(project.variables.get("COMPOSE_PROFILES", "")))
+        for name, service in services.items():
+            _require_inside(site, file, Path(name.at.file))
+            container = Container(name, _with_build(site, file, service or {}), project)
+            profiles = set(map(str, as_list(container.service.get("profiles"))))
+            if container.copies and (not profiles or active & {"*", *profiles}):
+                yield container
+
+
+def _with_build(site: LooseSite, file: LooseFile, service: Tree) -> Tree:
+    """Return a service with the Dockerfile beside it, if its image is one that no registry has."""
+    image = service["image"] if isinstance(service.get("image"), Text) else ""
+    beside = [one for one in site.files if one.path == file.path.with_name("Dockerfile")]
+    if "build" in service or "/" in image or "patroni" not in image or not beside:
+        return service
+    site.note(beside[0], f"no service builds {image}", "the lab takes this as its Dockerfile")
+    return {Text("build", service["image"].at): {"folder": str(file.path.parent)}} | service
+
+
+def _program(member: Classified) -> str:
+    """Return the program of the cluster that a container runs, or ""."""
+    if member.purpose in _COMMANDS:
+        return member.purpose
+    scripts = " ".join(_echoed_scripts(member.container).values()) if not member.container.own_command else ""
+    is_server = member.purpose == SERVER or "exec patroni" in scripts
+    return "patroni" if is_server and member.system == "patroni" else ""
+
+
+def _echoed_scripts(container: Container) -> dict[str, str]:
+    """Return the scripts that a Dockerfile writes with ``echo``, by path."""
+    runs = "\n".join(one.text for one in container.stage.runs) if container.stage else ""
+    return {
+        path: re.sub(r"\\n ?", "\n", text)
+        for text, path in re.findall(r"\becho '(#![^']*)' *> *(/[\w./-]+)", runs)
+    }
+
+
+def _require_inside(site: LooseSite, file: LooseFile, path: Path) -> None:
+    if not Path(os.path.realpath(path)).is_relative_to(os.path.realpath(site.top)):
+        raise file.refusal(f"{path.name} is outside the given directory", "copy it into the project")
+
+
+def _subnet(site: LooseSite, node: Container) -> IPv4Network:
+    """Return the project's subnet, or else one that Docker may choose; if possible, one that pg_hba expects."""
+    declared = as_mapping(node.project.model.get("networks"))
+    networks = [declared.get(name) for name in node.service.get("networks") or ["default"]]
+    fixed = [f"{name}/24" for name in sorted(node.hosts) if ADDRESS.fullmatch(name)]
+    for stated in re.findall(r"'subnet': '([\d./]+)'", str(networks)) + fixed:
+        with suppress(ValueError):
+            return IPv4Network(stated, strict=False)
+    expected = [
+        rule.address.network for rule in site.rules if rule.admits and rule.address.network.prefixlen <= 24
+    ]
+    return next(
+        (one for one in expected if any(map(one.subnet_of, _DOCKER_POOLS))), IPv4Network("172.18.0.0/16")
+    )
+
+
+def _note_left_out(site: LooseSite, member: Classified) -> None:
+    """An application or a dashboard does not change a failover. A server, a proxy or a job that manages one may."""
+    container = member.container
+    text = " ".join(
+        [container.name, container.labels, *container.volumes, *(one.text for one in container.startup)]
+    )
+    is_in_path = member.purpose in ("pooler", *_COMMANDS) or any(
+        re.search(r"\bstream\s*\{|tcp_proxy", one.source.text) for one in container.files if one.source
+    )
+    site.stack.differ(
+        container.at.file,
+        f"the service {container.name}",
+        "the lab does not run it",
+        line=container.at.line,
+        decisive=is_in_path or member.purpose == SERVER or bool(_INTERFERES.search(text)),
+    )
+
+
+class _ContainerHost:
+    """A container, and the host that stands for it. file: the Compose file."""
+
+    def __init__(self, site: LooseSite, file: LooseFile, container: Container, program: str) -> None:
+        self.site, self.file, self.container, self.program = site, file, container, program
+        if container.copies > 1 or "network_mode" in container.service:
+            raise container.at.error(
+                "the lab needs one service, with an address of its own, for each host", hint=TRANSLATE
+            )
+        for entry in as_list(container.service.get("env_file")):
+            _require_inside(site, file, Path(entry["path"]))
+            site.placed |= {
+                one.file.origin for one in site.files if os.path.normpath(one.path) == entry["path"]
+            }
+        names = sorted(container.hosts)
+        address = next(filter(ADDRESS.fullmatch, names), "") or site.free_address(
+            is_node=program == "patroni"
+        )
+        if other := site.find(address):
+            raise container.at.error(f"this service has the address of {other.name}")
+        self.host: StackHost = site.host(file, address, container.text("hostname") or container.name)
+        for name in names:
+            if not ADDRESS.fullmatch(name) and site.stack.names.setdefault(name, address) != address:
+                self._differ(f"several containers are named {name}", "in the lab, only the first is")
+
+    def _differ(self, yours: str, lab: str, key: str = "", *, decisive: bool = True) -> None:
+        at = self.container.place(key)
+        self.site.stack.differ(at.file, yours, lab, line=at.line, decisive=decisive)
+
+    def networks(self) -> set[str]:
+        """Return the names of its networks. Each directory is a project with a default network of its own."""
+        default = str(Path(self.container.project.at.file).parent)
+        return {
+            default if name == "default" else name
+            for name in self.container.service.get("networks") or ["default"]
+        }
+
+    def note_shared_volumes(self, hosts: Sequence[_ContainerHost]) -> None:
+        """Note the volumes through which containers may exchange files, such as a WAL archive."""
+        data = self.container.env.get(_DATA_VARIABLE, "")
+        for target, mount in as_mapping(self.container.service.get("volumes")).items():
+            source = mount.get("path") or mount.get("volume")
+            others = [one.container for one in hosts if one is not self and source in one.container.volumes]
+            is_divided = data.startswith(f"{target}/") and all(
+                one.env.get(_DATA_VARIABLE) != data for one in others
+            )
+            is_exchange = not (
+                "loses_writes" in mount
+                or target.startswith(("/var/log", "/etc/"))
+                or self.host.matching(f"{target}*")
+            )
+            if others and is_exchange and not is_divided:
+                self._differ(f"containers share {target}", "each host has its own", "volumes")
+
+    def place(self) -> None:
+        """Give the host the container's files, and a unit that starts and restarts it as Docker would."""
+        files = dict(self._files())
+        for path, file in files.items():
+            self.site.put(self.host, path, file)
+        self._note_ignored(files)
+        if self.program == "zookeeper":
+            return
+        config = self._config(files)
+        self._supply_start(config, files)
+        self._supply_tools()
+        self._supply_unit(config)
+
+    def _supply_start(self, config: str, files: dict[str, LooseFile]) -> None:
+        container, variables = self.container, self._variables()
+        directories = [path for path in as_mapping(container.service.get("volumes")) if path not in files]
+        workdir = container.text("working_dir") or (container.stage.workdir if container.stage else "/")
+        steps = [
+            f"mkdir -p -m 700 {join([workdir, *directories, *['/consul/config'] * (self.program == 'consul')])}",
+            f"cd {quote(workdir)}",
+            *(f"export PATH=$PATH:/usr/lib/postgresql/{version}/bin" for version in self._versions()[:1]),
+            f"exec {join(self._argv(config))}",
+        ]
+        padding = "\n" * max(1, (container.at.line or 1) - 1)  # so that messages name the service's line
+        self.host.files[_START] = HostFile(
+            f"#!/bin/sh{padding}{'; '.join(steps)}\n".encode(), container.at.file, is_executable=True
+        )
+        self.host.supply(_VARIABLES, "".join(f"{name}={quote(value)}\n" for name, value in variables.items()))
+
+    def _supply_tools(self) -> None:
+        """Supply what Docker and the image would."""
+        for path, text in _echoed_scripts(self.container).items():
+            self.host.files.setdefault(
+                path, HostFile(text.encode(), self.container.base_image.at.file, is_executable=True)
+            )
+        for name in ("gosu", "su-exec"):  # the unit has already changed the user
+            self.host.supply(f"/usr/local/bin/{name}", '#!/bin/sh\nshift\nexec "$@"\n')
+        for name in ("tini", "dumb-init"):
+            self.host.supply(f"/usr/bin/{name}", '#!/bin/sh\n[ "$1" = -- ] && shift\nexec "$@"\n')
+        if self.program == "haproxy":
+            self.host.supply("/etc/resolv.conf", f"nameserver {DOCKER_DNS}\n")
+            self.host.supply("/etc/systemd/system/dns.service", "[Service]\nExecStart=/usr/lib/outlast/dns\n")
+            enable(self.host, "dns")
+
+    def _supply_unit(self, config: str) -> None:
+        container = self.container
+        restart = _RESTART.get((container.text("restart") or "").partition(":")[0], "no")
+        unit = f"[Service]\nUser={'root' if self.program == 'haproxy' else 'postgres'}\nEnvironmentFile={_VARIABLES}\n"
+        unit += f"ExecStart={_START} {quote(config)}\nRestart={restart}\nRestartSec=1\nStartLimitBurst=0\n"
+        unit += "KillMode=mixed\nTimeoutStopSec=10\n"  # a container's other processes die with its first
+        self.host.files[f"/etc/systemd/system/{self.program}.service"] = HostFile(
+            unit.encode(), container.at.file
+        )
+        enable(self.host, self.program)
+
+    def _files(self) -> Iterator[tuple[str, LooseFile]]:
+        """Yield the given files that its Dockerfile copies, and then those that it mounts, each with its path."""
+        container = self.container
+        copies = container.stage.copies if container.stage else ()
+        mounts = [
+            (one["path"], target)
+            for target, one in as_mapping(container.service.get("volumes")).items()
+            if "path" in one
+        ]
+        for origin, target in (*copies, *mounts):
+            source = os.path.abspath(origin)  # noqa: PTH100 - links are not resolved
+            is_directory = (origin, target) in copies and ("*" in origin or _IMAGE_FOLDER.search(target))
+            for file in self.site.files:
+                path = Path(os.path.abspath(file.path))  # noqa: PTH100
+                if str(path) == source or ("*" in source and path.match(source)):
+                    yield os.path.normpath(Path(target, path.name) if is_directory else target), file
+                elif path.is_relative_to(source):
+                    yield os.path.normpath(target / path.relative_to(source)), file
+
+    def _config(self, files: dict[str, LooseFile]) -> str:
+        """Return the path of its program's file. Raises ConfigError if its image would write that."""
+        container = self.container
+        own = [path for path, file in files.items() if file.kind == self.program]
+        named = [path for path in own if container.find(re.escape(Path(path).name))]
+        is_generated = not container.command and re.search(
+            "spilo|bitnami.*/pg", " ".join(container.repositories)
+        )
+        if "{}" in _COMMANDS[self.program] and (is_generated or not own):
+            raise container.at.error(
+                f"no given file configures {self.program} in this container, so it cannot run as written",
+                hint=TRANSLATE,
+            )
+        return next(iter([*named, *reversed(own)]), "")
+
+    def _argv(self, config: str) -> list[str]:
+        program = self.program
+        entrypoint, command = (self._words(key) for key in ("entrypoint", "command"))
+        argv = [*entrypoint, *command]
+        if program == "patroni" and argv[:1] in ([], [config]):
+            self._differ("its image decides how Patroni starts", f"the lab runs patroni {config}")
+        if argv[:1] in ([], [config]):
+            return split(_COMMANDS[program].format(quote(config)))
+        if argv[0].startswith("-") or argv[0] == "agent":
+            argv.insert(0, program)
+        # The entry points of the official images add these options.
+        if argv[:2] == ["consul", "agent"] and not entrypoint:
+            argv[2:2] = ["-data-dir=/consul/data", "-config-dir=/consul/config"]
+        elif argv[0] == "haproxy":
+            argv[1:1] = ["-W", "-db"]
+        return argv
+
+    def _words(self, key: str) -> list[str]:
+        """Return its ``entrypoint`` or ``command``. Compose's entry point hides both of the Dockerfile's."""
+        service = self.container.service
+        if (own := service.get(key)) is not None:
+            return list(map(str, own)) if isinstance(own, list) else split(str(own))
+        built = getattr(self.container.stage, key, None) if service.get("entrypoint") is None else None
+        line = built.text.strip() if built else ""
+        if shell := re.fullmatch(r"(\S*sh) -c ([^'\"].*)", line, re.DOTALL):
+            return [shell[1], "-c", shell[2]]
+        return ["sh", "-c", line] if re.search(r"[$;&|>]", line) else split(line)
+
+    def _variables(self) -> dict[str, str]:
+        variables = {"HOSTNAME": self.host.name}
+        if "postgres" in self.container.repositories:
+            variables["PGDATA"] = "/var/lib/postgresql/data"
+        if self.program == "etcd" and "bitnami" in self.container.base_image and not self.container.command:
+            variables |= _BITNAMI_ETCD
+        if (
+            self.program == "etcd"
+            and re.search(r":v?(2|3\.[0-3])\b", self.container.base_image)
+            and not self.container.find("enable-v2")
+        ):
+            variables["ETCD_ENABLE_V2"] = "true"  # the default of those versions
+        for name, value in self.container.env.items():
+            if "\n" in value.strip() or re.fullmatch(r"ETCD_ROOT_PASSWORD|CONSUL_LOCAL_CONFIG", name):
+                self._differ(f"the variable {name}", "the lab does not apply it", "environment")
+            elif name != "PATH":
+                variables[name] = value.strip("\n")
+        return variables
+
+    def _versions(self) -> list[str]:
+        """Return the major versions of PostgreSQL that its image names."""
+        runs = self.container.stage.runs if self.container.stage else ()
+        found = _TAG.findall(self.container.base_image) + _PACKAGE.findall(" ".join(one.text for one in runs))
+        return [version.partition(".")[0] for version in found]
+
+    def _note_ignored(self, files: dict[str, LooseFile]) -> None:
+        container = self.container
+        for key in container.service:
+            if not _UNDERSTOOD.fullmatch(key):
+                self._differ(str(key), "the lab ignores it", key)
+        for key in sorted(as_mapping(container.service.get("deploy")).keys() - {"replicas", "labels"}):
+            self._differ(f"deploy.{key}", "the lab ignores it", "deploy")
+        absent = [one.name for one in container.files if one.target not in files]
+        for name in dict.fromkeys([*container.missing, *absent]):
+            self._differ(f"{name} is not among the given files", "the lab's host lacks it")
+        for run in container.stage.runs if container.stage else ():
+            for name in (Path(path).name for path in files):
+                if re.search(rf"(\bsed +-i(?!.{{1,6}}\\r)|>)[^&;]*{re.escape(name)}", run.text):
+                    self._differ(f"its Dockerfile changes {name}", "the lab does not", "build")
+        if self.program == "zookeeper" and (
+            files or re.search(r"ZOO\w*(TICK|LIMIT|TIMEOUT|EXTRA|AUTH)", " ".join(container.env))
+        ):
+            self._differ("ZooKeeper has settings of its own", "the lab uses the defaults")
