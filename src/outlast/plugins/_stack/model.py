@@ -15,6 +15,8 @@ CLIENT: Final = "client"
 """The name, in the ``hosts`` file, of the host that runs the workload."""
 FIRST_BOOT: Final = "/etc/first-boot.sh"
 """What an administrator did once by hand. It runs as postgres, on one host after another."""
+DATA_FILES: Final = "/etc/outlast/data-files"
+"""Holds the user's files of Patroni's data directory until Patroni has created it."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """Beside the ``hosts`` file: the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
 
@@ -76,6 +78,7 @@ class Stack:
         client: The address of the workload's host; None for a free one beside the first host.
         live_settings: See ``LIVE_SETTINGS``.
         differences: What was supplied, and what the lab cannot run.
+        gaps: Those differences that may make the cluster fail in the lab alone.
     """
 
     origin: str
@@ -84,6 +87,7 @@ class Stack:
     client: IPv4Interface | None = None
     live_settings: HostFile | None = None
     differences: list[LabDifference] = field(default_factory=list)
+    gaps: list[LabDifference] = field(default_factory=list)
 
     def address_of(self, name: str) -> str:
         """Return the address that a name has in the lab. Anything else is returned unchanged."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any, Final
@@ -17,8 +17,10 @@ from outlast.plugins._stack.first_boot import supply_first_boots
 from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
-from outlast.plugins._stack.model import Stack
-from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts
+from outlast.plugins._stack.model import DATA_FILES, Stack
+from outlast.plugins._stack.patches import patched
+from outlast.plugins._stack.rule_settings import rule_settings
+from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
 from outlast.plugins._stack.services import STORES, dig, note_units, running, supply_units
 from outlast.sdk import ClusterSpec, ConfigError
 
@@ -30,14 +32,22 @@ _NOT_SHOWN: Final = (
 )
 
 
-def read_stack(paths: Sequence[str]) -> Stack:
-    """Return the hosts that files or a directory describe. Raises ConfigError."""
-    if len(paths) == 1 and has_hosts(paths[0]):
-        stack = read_directory(paths[0])
-        read_saved_differences(stack)
-    else:
-        stack = place(paths)
+def stack_of(spec: ClusterSpec) -> Stack:
+    """Return a cluster's hosts. Raises ConfigError."""
+    return read_stack(facts_of(spec)["files"], facts_of(spec)["patch"])
+
+
+def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> Stack:
+    """Return the hosts that files or a directory describe, with some diffs applied. Raises ConfigError."""
+    with patched(patch or {}).active():
+        if len(paths) == 1 and has_hosts(paths[0]):
+            stack = read_directory(paths[0])
+            read_saved_differences(stack)
+        else:
+            stack = place(paths)
+    known = len(stack.differences)
     note_gaps(stack)
+    stack.gaps += [one for one in stack.differences[known:] if one.decisive]
     for host in stack.hosts:
         supply_units(host)
     if not running(stack, "patroni", "postgres"):
@@ -49,10 +59,18 @@ def read_stack(paths: Sequence[str]) -> Stack:
     if not running(stack, "patroni"):
         supply_first_boots(stack)
     note_units(stack)
+    _set_data_files_aside(stack)
     _supply_watchdogs(stack)
     _note_virtual_addresses(stack)
     stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
     return stack
+
+
+def _set_data_files_aside(stack: Stack) -> None:
+    for host in (one.host for one in running(stack, "patroni")):
+        data = facts.host_facts(host)["data"].rstrip("/")
+        for path in host.matching(f"{data}/*") if data else ():
+            host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
 
 
 def _supply_watchdogs(stack: Stack) -> None:
@@ -109,9 +127,9 @@ def clusters_in(document: Document) -> tuple[ClusterSpec]:
     return (validate(ClusterSpec, Document(described | stated, document.places)),)
 
 
-def describe(paths: Sequence[str]) -> dict[str, Any]:
+def describe(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> dict[str, Any]:
     """Return the keys of the cluster file that stands for some files."""
-    stack = read_stack(paths)
+    stack = read_stack(paths, patch)
     hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
     members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
     nodes = [name for name, host in hosts.items() if host["port"]]
@@ -125,6 +143,8 @@ def describe(paths: Sequence[str]) -> dict[str, Any]:
     )
     section = StackFacts(
         files=[str(Path(path).absolute()) for path in paths],
+        patch=dict(patch or {}),
+        gap=next((f"{Path(one.place).name}: {one.yours}" for one in stack.gaps), ""),
         digest=stack.digest(),
         manager=facts.manager_of(stack),
         entry=entry_of(stack) + f" dbname={alias}" * (alias != database),
@@ -132,6 +152,7 @@ def describe(paths: Sequence[str]) -> dict[str, Any]:
         hosts=hosts,
         names={host.name: host.address for host in stack.hosts} | stack.names,
         dcs_ports=facts.dcs_ports(stack),
+        settings=rule_settings(stack),
         outage_s=sum(seconds for _, seconds in delays),
         outage=" + ".join(f"{name} {seconds:g} s" for name, seconds in delays),
     )

@@ -12,6 +12,11 @@ from outlast.config.traits import SystemTraits
 
 SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
+SETTABLE: Final = (
+    *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows"),
+    *("ports", "ports_if_free", "differences", "accept_differences"),
+)
+"""The keys of a cluster file that the user's files do not decide."""
 TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)
 STACK: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
     "stack",
@@ -38,13 +43,18 @@ class StackFacts(TypedDict):
     """The section's keys. The user may set only ``entry``.
 
     Attributes:
+        patch: A diff for some of the files, which the lab's copies get. It holds an assessment's fix.
+        gap: The first thing that the files need and the lab lacks, or "".
         manager: The system whose log rules apply.
         entry: A connection string without a user or a database.
         names: The address of each name.
+        settings: For the rules that name causes.
         outage_s: The longest failover that the timeouts allow; ``outage`` gives the sum.
     """
 
     files: list[str]
+    patch: dict[str, str]
+    gap: str
     digest: str
     manager: str
     entry: str
@@ -52,6 +62,7 @@ class StackFacts(TypedDict):
     hosts: dict[str, HostFacts]
     names: dict[str, str]
     dcs_ports: list[int]
+    settings: dict[str, str]
     outage_s: float
     outage: str
 

@@ -12,6 +12,7 @@ from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.proxies import backends, numbered
 from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, remote, swapped
 from outlast.plugins._stack.model import FIRST_BOOT, StackHost
+from outlast.plugins._stack.services import start_by_hand
 from outlast.plugins.postgres.importers.conf_file import version_in
 
 
@@ -94,7 +95,6 @@ class _ServerSetup:
         self.programs = file.settings.get("pg_bindir", "").rstrip("/") or f"/usr/lib/postgresql/{version}/bin"
         self.data = data.rstrip("/") or f"/var/lib/postgresql/{version}/main"
         self.directory = f"/etc/postgresql/{version}/main"
-        self.is_debians = re.fullmatch(r"/var/lib/postgresql/\d+/\w+/?", data) is not None
 
     def place(self) -> None:
         """Place the user's files, and supply the others."""
@@ -114,16 +114,13 @@ class _ServerSetup:
             "one that does not restart PostgreSQL",
         )
         # This decides whether a former primary comes back as a second one.
+        if "auto" not in code_of(host.text(f"{self.directory}/start.conf")):
+            start_by_hand(host, name)
         if not host.matching("*/start.conf"):
             site.note(
                 file,
                 "no file says whether PostgreSQL starts at boot",
-                "it does in the lab, as on Debian",
-                decisive=not self.is_debians,
-            )
-        elif "auto" not in code_of(host.text(f"{self.directory}/start.conf")):
-            site.note(
-                file, "start.conf keeps PostgreSQL from starting at boot", "the lab starts it", decisive=True
+                "it stays down in the lab, so the return of a failed node is not tested",
             )
         if own := site.pick(host, [one for one in site.files if one.path.name.endswith("first-boot.sh")]):
             site.put(host, FIRST_BOOT, own)
