@@ -297,5 +297,5 @@ class Installation:
         return "".join(parts)
 
 
-async def _together(steps: Iterable[Awaitable[None]]) -> None:
+async def _together(steps: Iterable[Awaitable[object]]) -> None:
     await asyncio.gather(*steps)
