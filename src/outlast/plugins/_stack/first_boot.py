@@ -169,9 +169,10 @@ class _NewServer:
             commands.insert(0, f"SET password_encryption = {_literal(hashing)}")
         if self.login["dbname"] != "postgres":
             commands.append(f"CREATE DATABASE {_identifier(self.login['dbname'])}")
-        yield 'initdb -N --auth-host=scram-sha-256 -D "$data"'
-        single = 'postgres --single -D "$data" -c exit_on_error=on -c log_min_error_statement=panic postgres'
-        yield f"printf '%s\\n' {join(commands)} | {single}"
+        yield 'initdb -N --auth-local=peer --auth-host=scram-sha-256 -D "$data" >/dev/null'
+        single = 'postgres --single -D "$data" -c exit_on_error=on'
+        single += " -c log_min_error_statement=panic -c log_checkpoints=off"
+        yield f"printf '%s\\n' {join(commands)} | {single} postgres >/dev/null"
 
     def _base_backup(self, stack: Stack, primary: _NewServer) -> str:
         name = self.upstream.get("application_name") or _backend_name(stack, self.host)
