@@ -68,6 +68,7 @@ class StackCluster(HostControl, ProbedServers):
     waits = staticmethod(waits)
     _config_files = ("files/*",)
     _awaits_operator = rejoin.awaits_operator
+    _is_replaced_primary = rejoin.is_replaced_primary
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         super().__init__(lab, spec)

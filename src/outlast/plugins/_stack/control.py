@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
@@ -21,7 +22,7 @@ _COMMANDS: Final = {"zookeeper": ("java",), "postgres": ("postgres", "postmaster
 _ORDER: Final = (*MANAGERS, "keepalived", "vip-manager", *STORES, "pgbouncer", "haproxy", "postgres")
 
 
-class HostControl:
+class HostControl(ABC):
     """Gives a cluster the capabilities ``Killable`` and ``HasSealedHosts``."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
@@ -129,11 +130,16 @@ class HostControl:
         aliases = {"manager": names[0], "server": names[-1], "postmaster": "postgres"}
         return self.services(host).get(aliases.get(program, program))
 
+    @abstractmethod
+    async def _is_replaced_primary(self, node: str) -> bool:
+        """Return whether starting a node's server would give the cluster a second primary."""
+
     async def start_node(self, node: str) -> None:
         """Boot a host, or start the units that were noted. A unit may wait for its peers; this does not."""
         host = self.lab.hosts[node]
         noted = list(host.folder.glob(f"{_TO_START}/*"))
         if not await hosts.boot(host) and noted:
-            await hosts.run_on(host, "outlast-start", *(path.name for path in noted))
+            barred = self.services(node)["postgres"] if await self._is_replaced_primary(node) else ""
+            await hosts.run_on(host, "outlast-start", barred, *(path.name for path in noted))
         for path in noted:
             path.unlink(missing_ok=True)

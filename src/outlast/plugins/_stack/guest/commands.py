@@ -81,9 +81,11 @@ async def _enter(manager: ServiceManager, arguments: list[str], caller: Launch) 
     match arguments:
         case ["-u", _, "--", "outlast-stop", *kept]:
             return int(not await manager.shut_down(kept))
-        case ["-u", _, "--", "outlast-start", *units]:
+        case ["-u", _, "--", "outlast-start", barred, *units]:
             units += manager.failed() if FAILED_UNITS in units else []
-            job = manager.start_enabled() if ENABLED_UNITS in units else manager.start(units)
+            job = (
+                manager.start_enabled([barred]) if ENABLED_UNITS in units else manager.start(units, [barred])
+            )
             await asyncio.wait({asyncio.create_task(job)}, timeout=START_WAIT_S)
             return 0
         case ["-u", _, "--", "outlast-hold", unit] if service := manager.find(unit):

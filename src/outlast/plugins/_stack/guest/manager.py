@@ -308,7 +308,7 @@ class ServiceManager:
         """Return the services that have crashed, as opposed to those that were stopped."""
         return [name for name, service in self._services.items() if service.state == "failed"]
 
-    async def start_enabled(self) -> None:
+    async def start_enabled(self, without: Collection[str]) -> None:
         """Abandon a shutdown, and start the enabled services. Without a shutdown, one-time jobs do not run again."""
         done = [
             name
@@ -318,7 +318,7 @@ class ServiceManager:
         if self._shutdown and not self.power_off:
             self._shutdown.cancel()
             self._shutdown, done = None, []
-        await self.start(["ssh", *self.enabled()], without=done)
+        await self.start(["ssh", *self.enabled()], without=[*without, *done])
 
     async def shut_down(self, kept: Collection[str] = ()) -> bool:
         """Stop all services but some, even if the caller goes away. Return False if that was abandoned."""
