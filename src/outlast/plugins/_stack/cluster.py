@@ -177,10 +177,10 @@ class StackCluster(HostControl, ProbedServers):
         """Run ``patronictl restart``, or restart PostgreSQL's unit."""
         before, facts = await self.started_at(node), self.facts["hosts"][node]
         if "patroni" in facts["units"]:
-            members = await self._patronictl(node, "list", "--format", "json")
+            members = await self.patronictl(node, "list", "--format", "json")
             if not (scope := re.search(r'"Cluster": "([^"]+)"', members.stdout)):
                 raise ClusterError(f"patronictl on {node} lists no members: {_summary(members)}")
-            done = await self._patronictl(node, "restart", "--force", scope[1], facts["member"])
+            done = await self.patronictl(node, "restart", "--force", scope[1], facts["member"])
         else:
             done = await self._run(node, "systemctl", "restart", facts["units"]["postgres"])
 
@@ -190,7 +190,8 @@ class StackCluster(HostControl, ProbedServers):
 
         await wait_for(unchanged, 0 if done.code else 30, f"PostgreSQL on {node} to restart")
 
-    async def _patronictl(self, node: str, *arguments: str) -> Completed:
+    async def patronictl(self, node: str, *arguments: str) -> Completed:
+        """Run it with the file and the variables of a node's Patroni."""
         facts = self.facts["hosts"][node]
         argv = ["patronictl", "-c", facts["config"], *arguments]
         return await self._run(node, "outlast-with-environment", facts["units"]["patroni"], *argv)
@@ -292,7 +293,7 @@ class SwitchableStack(StackCluster):
         facts = self.facts["hosts"][node]
         if self.facts["manager"] == "patroni":
             candidate = ["--candidate", facts["member"]] if target or verb == "failover" else []
-            done = await self._patronictl(node, verb, "--force", *candidate)
+            done = await self.patronictl(node, verb, "--force", *candidate)
         else:
             action = verb.replace("failover", "promote")
             done = await self._run(

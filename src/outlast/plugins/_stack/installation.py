@@ -218,7 +218,16 @@ class Installation:
             and len(self._nodes) > 1
             and not any(node.sync in ("sync", "quorum") for node in view.nodes)
         )
-        return view.missing or "no standby is synchronous" * awaits_sync
+        return view.missing or "no standby is synchronous" * awaits_sync or await self._unrecorded_sync()
+
+    async def _unrecorded_sync(self) -> str:
+        """Patroni promotes only a standby that the DCS names, which may be one loop after PostgreSQL does."""
+        mode = dynamic_settings(self._stack).get("synchronous_mode")
+        if len(self._nodes) == 1 or not (is_on(mode) or mode == "quorum"):
+            return ""
+        done = await self._cluster.patronictl(self._nodes[0].name, "list", "--format", "json")
+        is_pending = '"Replica"' in done.stdout and not re.search("(Sync|Quorum) Standby", done.stdout)
+        return "the DCS names no synchronous standby" * is_pending
 
     async def _no_entry(self) -> str:
         """A proxy that has just started takes every server for healthy, so several connections in a row must work."""
