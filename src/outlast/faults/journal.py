@@ -141,7 +141,7 @@ async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
 
 async def _undo(kind: Fault, cluster: Cluster, injection: Injection) -> None:
     if isinstance(cluster, HasSealedHosts):
-        await cluster.before_healing(injection)
+        await cluster.before_healing(injection.fault, injection.targets, injection.params)
     await kind.heal(cluster, injection)
 
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
-
-if TYPE_CHECKING:
-    from outlast.faults.base import Injection
+from typing import Final, Protocol, runtime_checkable
 
 SHUTDOWN_S: Final = 300.0
 """The longest wait for a host's services, which have timeouts of their own."""
@@ -53,6 +50,8 @@ class HasSealedHosts(Protocol):
         """Start all enabled services, including those that the cluster itself has stopped."""
         ...
 
-    async def before_healing(self, injection: Injection) -> None:
+    async def before_healing(
+        self, fault: str, targets: Collection[str], params: Mapping[str, object]
+    ) -> None:
         """Have the next ``start_node`` start the services that this fault has ended, and no others."""
         ...

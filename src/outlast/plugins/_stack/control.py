@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -14,7 +14,7 @@ from outlast.plugins._stack.guest import store
 from outlast.plugins._stack.guest.commands import ENABLED_UNITS, FAILED_UNITS
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins._stack.services import STORES
-from outlast.sdk import ClusterError, ClusterSpec, HostError, Injection, Lab, Program, StalledError
+from outlast.sdk import ClusterError, ClusterSpec, HostError, Lab, Program, StalledError
 
 _TO_START: Final = "to-start"
 """A directory with an empty file for each unit that the next ``start_node`` starts."""
@@ -113,20 +113,22 @@ class HostControl(ABC):
         await self.lab.hosts[host].put(f"{_TO_START}/{ENABLED_UNITS}", b"")
         await self.start_node(host)
 
-    async def before_healing(self, injection: Injection) -> None:
+    async def before_healing(
+        self, fault: str, targets: Collection[str], params: Mapping[str, object]
+    ) -> None:
         """Note the units that a fault has ended. A unit that the cluster has stopped, as in fencing, stays down."""
-        for target in self.facts["hosts"].keys() & injection.targets:
-            if unit := self._ended_unit(injection, target):
+        for target in self.facts["hosts"].keys() & targets:
+            if unit := self._ended_unit(fault, target, params):
                 await self.lab.hosts[target].put(f"{_TO_START}/{unit}", b"")
 
-    def _ended_unit(self, injection: Injection, host: str) -> str | None:
-        if injection.fault == faults.Shutdown.name:
+    def _ended_unit(self, fault: str, host: str, params: Mapping[str, object]) -> str | None:
+        if fault == faults.Shutdown.name:
             return ENABLED_UNITS
-        if injection.fault in ("disk_full", "wal_full"):
+        if fault in ("disk_full", "wal_full"):
             return FAILED_UNITS
-        if injection.fault not in faults.ENDS_A_PROGRAM:
+        if fault not in faults.ENDS_A_PROGRAM:
             return None
-        names, program = self.process_names(host), str(injection.params.get("process", "postgres"))
+        names, program = self.process_names(host), str(params.get("process", "postgres"))
         aliases = {"manager": names[0], "server": names[-1], "postmaster": "postgres"}
         return self.services(host).get(aliases.get(program, program))
 
