@@ -25,6 +25,8 @@ COPIED = {
     "opt/next.sh": "echo next\n",
     "etc/keepalived/keepalived.conf": "virtual_ipaddress {\n 192.0.2.100/24\n}\n",
     "etc/keepalived/$(a) 'b.conf": "an odd name\n",
+    "srv/data/pg_hba.conf": "local all all peer\n",
+    "srv/data/postgresql.auto.conf": "synchronous_commit = off\n",
     "dev/watchdog": "",
 }
 OTHERS = {
@@ -102,3 +104,14 @@ async def test_an_existing_directory_and_a_repeated_host_are_refused(tmp_path: P
         await collect_hosts([access], tmp_path)
     with pytest.raises(ConfigError, match="both named db1"):
         await collect_hosts([access, access], tmp_path / "out")
+
+
+async def test_a_disabled_service_stays_disabled_and_unread_settings_are_a_difference(tmp_path: Path) -> None:
+    access, out = host(tmp_path, 1), tmp_path / "out"
+    (tmp_path / "db1/local/bin/systemctl").write_text(
+        '#!/bin/sh\n[ "$2" = ha.service ] && echo disabled active\n'
+    )
+    (tmp_path / "db1/srv/data/patroni.dynamic.json").unlink()
+    await collect_hosts([access], out)
+    assert (out / "db1/etc/outlast/started-by-hand").read_text() == "ha\n"
+    assert "Patroni's live settings" in (out / "differences.jsonl").read_text()

@@ -120,7 +120,10 @@ def test_proxies_follow_the_virtual_address_and_loopback(tmp_path: Path) -> None
 
 
 def test_pgpool_gets_its_backends_but_no_wider_listen_address(tmp_path: Path) -> None:
-    stack = placed(tmp_path, {"pgpool.conf": "backend_hostname0 = 'a'\nbackend_hostname1 = 'b'\n"})
+    stack = placed(
+        tmp_path,
+        {"pgpool.conf": "listen_addresses = 'localhost'\nbackend_hostname0 = 'a'\nbackend_hostname1 = 'b'\n"},
+    )
     assert "host=a port=5432" in stack.hosts[1].text(FIRST_BOOT)
     assert decisive(stack) == [
         ("pgpool.conf", None, "it accepts only local clients"),

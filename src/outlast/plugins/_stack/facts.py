@@ -25,7 +25,7 @@ def is_on(value: object) -> bool:
 
 def number(value: object, default: float) -> float:
     """Return the number at the start of a setting."""
-    found = re.match(r"\d+(\.\d+)?", str(value))
+    found = re.match(r"\d+(\.\d+)?", str(value).strip('"'))
     return float(found[0]) if found else default
 
 

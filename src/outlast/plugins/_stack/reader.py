@@ -45,9 +45,8 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
             read_saved_differences(stack)
         else:
             stack = place(paths)
-    known = len(stack.differences)
     note_gaps(stack)
-    stack.gaps += [one for one in stack.differences[known:] if one.decisive]
+    stack.gaps += [one for one in stack.differences if one.decisive]
     for host in stack.hosts:
         supply_units(host)
     if not running(stack, "patroni", "postgres"):

@@ -17,6 +17,7 @@ from outlast.plugins.postgres.importers.haproxy_file import _OTHER_PORTS, Server
 
 _BIND: Final = r"^\s*bind\s+([\w.*-]*:\d+)"
 _DEVICE: Final = r"""(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})"""
+_LISTEN: Final = {"pgpool": "listen_addresses = '*'", "pgbouncer": "listen_addr = *"}
 _KEEPALIVED: Final = "/etc/keepalived/keepalived.conf"
 
 
@@ -122,7 +123,11 @@ def _spread(
                 f"the lab gives it a host of its own, {hosts[0].name}",
                 decisive=len(site.of(program)) > 1,
             )
-            if program in ("pgpool", "pgbouncer") and set(own(file)) <= {"localhost", "127.0.0.1"}:
+            if program in _LISTEN and not own(file) and not file.find(r"^\s*(%?include|listen_addr)"):
+                site.note(file, "it names no address to listen on", "the lab's copy listens on all")
+                site.run(hosts[0], program, _with_line(file, _LISTEN[program]), path, unit)
+                continue
+            if program in _LISTEN and set(own(file)) <= {"localhost", "127.0.0.1"}:
                 site.note(
                     file,
                     "it accepts only local clients",
@@ -202,14 +207,18 @@ def _pooler_hosts(site: LooseSite) -> list[StackHost]:
     return []
 
 
+def _with_line(file: LooseFile, line: str) -> LooseFile:
+    """Return a pooler's file with one more setting, after its own."""
+    settings = r"(?ms)^\s*\[pgbouncer\].*?(?=^\s*\[|\Z)" if file.kind == "pgbouncer" else r"\Z"
+    return file.rewritten(re.sub(settings, rf"\g<0>\n{line}\n", file.file.text))
+
+
 def _supply_auth_files(site: LooseSite) -> None:
     """A file without any login settings was stripped of them: PgBouncer would admit nobody."""
     if any(file.find(r"^\s*(auth_|%include)") for file in site.of("pgbouncer")):
         return
     for _, host, file, path in [one for one in site.started if one[0] == "pgbouncer"]:
-        section = r"(?ms)^\s*\[pgbouncer\].*?(?=^\s*\[|\Z)"
-        text = re.sub(section, r"\g<0>\nauth_file = /etc/pgbouncer/userlist.txt\n", file.file.text)
-        host.files[path] = file.rewritten(text).file
+        host.files[path] = _with_line(file, "auth_file = /etc/pgbouncer/userlist.txt").file
         site.note(file, "it has no login settings", "the lab's copy has an auth_file")
 
 

@@ -114,13 +114,19 @@ class _ServerSetup:
             "one that does not restart PostgreSQL",
         )
         # This decides whether a former primary comes back as a second one.
-        if "auto" not in code_of(host.text(f"{self.directory}/start.conf")):
+        is_debians = bool(file.find(r"data_directory.*/var/lib/postgresql/\d+/\w"))
+        starts = (
+            "auto" in code_of(mode) if (mode := host.text(f"{self.directory}/start.conf")) else is_debians
+        )
+        if not starts:
             start_by_hand(host, name)
         if not host.matching("*/start.conf"):
             site.note(
                 file,
                 "no file says whether PostgreSQL starts at boot",
-                "it stays down in the lab, so the return of a failed node is not tested",
+                "it does in the lab, as on Debian"
+                if starts
+                else "it stays down in the lab, so the return of a failed node is not tested",
             )
         if own := site.pick(host, [one for one in site.files if one.path.name.endswith("first-boot.sh")]):
             site.put(host, FIRST_BOOT, own)
