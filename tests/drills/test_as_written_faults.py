@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 from program import command, outlast, outlast_in_process
-from skips import needs
+from skips import cannot, needs
 from sound_files import write
 from waiting import until
 
@@ -238,8 +238,7 @@ def test_the_whole_cluster_stops_with_or_without_its_dcs(standby, dcs, etcd):
     ],
 )
 def test_a_fault_proves_its_effect_and_the_cluster_recovers(standby, words):
-    if reason := ("oom" in words and memory.unavailable()) or ("clock" in words and clocks.unavailable()):
-        pytest.skip(reason)
+    cannot(memory.unavailable() if "oom" in words else clocks.unavailable() if "clock" in words else None)
     assert inject(*words.split()) in HOSTS
 
 

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._stack import faults, hosts
+from outlast.plugins._stack import hosts
 from outlast.plugins._stack.facts import MANAGERS
 from outlast.plugins._stack.guest import store
 from outlast.plugins._stack.guest.commands import ENABLED_UNITS, FAILED_UNITS
@@ -18,6 +18,14 @@ from outlast.sdk import ClusterError, ClusterSpec, HostError, Lab, Program, Stal
 
 _TO_START: Final = "to-start"
 """A directory with an empty file for each unit that the next ``start_node`` starts."""
+_ENDS_A_PROGRAM: Final = (
+    "process_kill",
+    "process_stop",
+    "dcs_kill",
+    "crash_loop",
+    "oom_kill",
+    "postmaster_oom_kill",
+)
 _COMMANDS: Final = {"zookeeper": ("java",), "postgres": ("postgres", "postmaster")}
 _ORDER: Final = (*MANAGERS, "keepalived", "vip-manager", *STORES, "pgbouncer", "haproxy", "postgres")
 
@@ -122,11 +130,11 @@ class HostControl(ABC):
                 await self.lab.hosts[target].put(f"{_TO_START}/{unit}", b"")
 
     def _ended_unit(self, fault: str, host: str, params: Mapping[str, object]) -> str | None:
-        if fault == faults.Shutdown.name:
+        if fault == "stop_all_start_all":
             return ENABLED_UNITS
         if fault in ("disk_full", "wal_full"):
             return FAILED_UNITS
-        if fault not in faults.ENDS_A_PROGRAM:
+        if fault not in _ENDS_A_PROGRAM:
             return None
         names, program = self.process_names(host), str(params.get("process", "postgres"))
         aliases = {"manager": names[0], "server": names[-1], "postmaster": "postgres"}

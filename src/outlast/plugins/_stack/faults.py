@@ -36,14 +36,6 @@ from outlast.sdk import (
 if TYPE_CHECKING:
     from outlast.plugins._stack.control import HostControl
 
-ENDS_A_PROGRAM: Final = (
-    "process_kill",
-    "process_stop",
-    "dcs_kill",
-    "crash_loop",
-    "oom_kill",
-    "postmaster_oom_kill",
-)
 _UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
 _UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
 """These rely on the block devices, paths, certificates or backups of a generated lab."""
