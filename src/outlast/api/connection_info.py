@@ -37,9 +37,13 @@ class ConnectionInfo:
     passfile: str | None = None
     others: Mapping[str, str] | None = None
     primary: tuple[str, int] | None = None
+    entry: tuple[tuple[str, int], ...] = ()
+    """Where clients of the primary connect, if the cluster has an entry point of its own."""
 
     def of(self, role: str) -> tuple[Sequence[tuple[str, int]], str]:
         """Return the servers to try for a role or a node, and the value of ``target_session_attrs``."""
+        if role == "primary" and self.entry:
+            return list(self.entry), "read-write" if self.entry[1:] else "any"
         if role in self.servers:
             return [self.servers[role]], "any"
         if role not in ATTRIBUTES:

@@ -43,6 +43,7 @@ from outlast.routes.registry import route as route_to
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.operator import operator
+from outlast.systems._sealed_hosts import entry_ports
 from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switchable
 from outlast.systems.safety import adapted
 from outlast.systems.wait import wait_until_ready
@@ -199,6 +200,7 @@ class OwnCluster(ClusterHandle):
             running.spec.user,
             str(running.credentials.passfile),
             certificates.libpq_parameters(running.lab.folder),
+            entry=tuple(("127.0.0.1", port) for port in entry_ports(running.lab)),
         )
 
     def route(self, kind: str, role: str = "primary") -> str:

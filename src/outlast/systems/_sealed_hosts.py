@@ -6,6 +6,10 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
+from outlast.hosts.base import Lab
+
+ENTRY_PORT: Final = "entry point/"
+"""How the names of an entry point's published ports begin."""
 SHUTDOWN_S: Final = 300.0
 """The longest wait for a host's services, which have timeouts of their own."""
 
@@ -55,3 +59,8 @@ class HasSealedHosts(Protocol):
     ) -> None:
         """Have the next ``start_node`` start the services that this fault has ended, and no others."""
         ...
+
+
+def entry_ports(lab: Lab) -> list[int]:
+    """Return the ports of 127.0.0.1 that lead to the cluster's own entry point, if it has one."""
+    return [one.port for name, one in lab.published.items() if name.startswith(ENTRY_PORT)]

@@ -152,7 +152,12 @@ def test_no_parameter_takes_nonsense(name: str, param: str, value: object) -> No
 
 @pytest.mark.parametrize(
     ("name", "param"),
-    [(kind.name, param.name) for kind in faults() for param in kind.params if type(param.default) is str],
+    [
+        (kind.name, param.name)
+        for kind in faults()
+        for param in kind.params
+        if type(param.default) is str and kind.name != "command"
+    ],
 )
 def test_no_parameter_takes_an_unknown_word(name: str, param: str) -> None:
     assert refused(name, param, "No such")

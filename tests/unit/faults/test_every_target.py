@@ -42,8 +42,8 @@ ON_ANY_SYSTEM = {
     f"{MEMBERS} client": "net_blackhole net_corrupt net_delay net_duplicate net_jitter net_loss net_partition "
     "net_rate net_reset net_slow_close",
 }
-IN_KUBERNETES = {"node_drain", "pod_delete", "pod_evict"}
-"""Every lab refuses these."""
+ELSEWHERE = {"node_drain", "pod_delete", "pod_evict", "command"}
+"""These require Kubernetes or sealed hosts, so every preset refuses them."""
 
 THREE_NODES = {
     "primary": "primary",
@@ -110,10 +110,10 @@ def is_accepted(name: str, target: str, cluster: Cluster) -> bool:
 
 
 def test_the_tables_name_every_fault_and_system() -> None:
-    assert {*by_fault(ON_ANY_SYSTEM, ON_POSTGRESQL, ON_PATRONI), *IN_KUBERNETES} == {
+    assert {*by_fault(ON_ANY_SYSTEM, ON_POSTGRESQL, ON_PATRONI), *ELSEWHERE} == {
         kind.name for kind in faults()
     }
-    assert set(SYSTEMS) <= set(TARGETS)
+    assert set(SYSTEMS) - {"as-written"} <= set(TARGETS)  # that one has no preset
 
 
 @pytest.mark.parametrize("preset", TARGETS)
@@ -146,5 +146,5 @@ def test_turning_a_feature_off_refuses_exactly_the_faults_that_need_it(setting: 
     cluster = unstarted(load_cluster("patroni", features), "client-1")
     assert {kind.name for kind in faults() if not is_accepted(kind.name, kind.on, cluster)} == {
         *names.split(),
-        *IN_KUBERNETES,
+        *ELSEWHERE,
     }

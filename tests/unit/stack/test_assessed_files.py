@@ -125,3 +125,12 @@ def test_a_debian_cluster_that_is_started_manually_does_not_start_at_boot():
     Path("prod/db1/etc/postgresql/15/main/start.conf").write_text("# auto\nmanual\n")
     first, second, *_ = read_stack(["prod"]).hosts
     assert (first.text(BY_HAND), second.text(BY_HAND)) == ("postgresql@15-main\n", "")
+
+
+def test_only_consuls_servers_are_members_of_the_dcs():
+    Path("patroni.yml").write_text(
+        PATRONI.replace('etcd3: {hosts: "192.0.2.20:2379"}', "consul: {host: localhost}")
+    )
+    Path("server.json").write_text('{"server": true, "bind_addr": "192.0.2.20"}')
+    Path("agent.json").write_text('{"server": false, "retry_join": ["192.0.2.20"]}')
+    assert [member.address for member in load_cluster(".").dcs] == ["192.0.2.20"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 from outlast.hosts import certificates
+from outlast.systems._sealed_hosts import entry_ports
 from outlast.systems.base import Cluster, ClusterView, HasServers
 
 _SERVERS = ("primary", "standby", "read-only")
@@ -18,6 +19,7 @@ def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
     ports = [str(node.published_port) for node in view.nodes if node.role in _SERVERS and node.published_port]
     if not isinstance(cluster, HasServers) or not ports:
         return []
+    ports = list(map(str, entry_ports(cluster.lab))) or ports
     spec = cluster.spec
     settings = {
         "host": ",".join(["127.0.0.1"] * len(ports)),

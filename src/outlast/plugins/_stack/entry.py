@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from outlast.plugins._stack.facts import host_facts, logins, number, statements
 from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.passwords import pgpool_logins
 from outlast.plugins._stack.services import HostService, running
 from outlast.plugins.postgres.importers.conf_file import connection_options
 from outlast.plugins.postgres.importers.haproxy_file import WRITE, read_sections
@@ -161,7 +162,7 @@ def pooler_passwords(stack: Stack) -> dict[str, str]:
 
 def application(stack: Stack) -> tuple[str, str, str]:
     """Return a role and a database that the poolers and pg_hba admit, and the pooler's name for that database."""
-    reserved = {name for name, _ in logins(stack).values()}
+    reserved = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys()
     rules = [
         rule
         for host in stack.hosts

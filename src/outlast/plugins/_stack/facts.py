@@ -83,6 +83,21 @@ def host_facts(host: StackHost) -> HostFacts:
     return facts
 
 
+def dcs_members(stack: Stack) -> list[str]:
+    """Return the hosts that vote in the DCS. Consul's client agents and etcd's proxies do not."""
+    services, voters = running(stack, *STORES), []
+    for one in services:
+        text = "\n".join([" ".join(one.argv), statements(one.host)])
+        is_agent = one.program == "consul" and not re.search(
+            r'\bserver"?\s*[:=]\s*true| -(server|dev)\s', text
+        )
+        is_proxy = one.program == "etcd" and re.search(
+            r"(grpc-proxy|gateway) start|(ETCD_PROXY|--proxy)\W+on", text
+        )
+        voters += [] if is_agent or is_proxy else [one]
+    return list(dict.fromkeys(one.host.name for one in voters or services))
+
+
 def dcs_ports(stack: Stack) -> list[int]:
     """Return the ports of the DCS: the usual ones, and those that Patroni's files and its own name."""
     sections = [

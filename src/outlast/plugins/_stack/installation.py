@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import re
+import time
 from collections.abc import Awaitable, Iterable
 from typing import Any, Final
 
@@ -17,7 +19,7 @@ from outlast.plugins._stack import hosts
 from outlast.plugins._stack.cluster import StackCluster
 from outlast.plugins._stack.facts import dynamic_settings, is_on, number
 from outlast.plugins._stack.guest.init import INSTALLED
-from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, log_name
+from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, unit_log
 from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast.plugins._stack.services import running, services_of
@@ -29,6 +31,7 @@ from outlast.systems.wait import Unmet, stop_polling
 from outlast.workloads.config import CLIENT_HOST
 
 STEP_S: Final = 60.0
+REPORT_S: Final = 20.0
 POLL_S: Final = 0.25
 _SERVERS: Final = ("patroni", "postgres", "repmgrd")
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
@@ -243,8 +246,14 @@ class Installation:
         return " ".join(done.stderr.split()) or "psql failed" if done.code else ""
 
     async def _wait(self, unmet: Unmet, what: str, suspects: Iterable[StackHost], more_s: float = 0) -> None:
+        report_s = time.monotonic() + REPORT_S
+
         async def slowly() -> str:
+            nonlocal report_s
             if missing := await unmet():
+                if time.monotonic() > report_s:
+                    self._progress(f"still waiting for {what}: {missing}")
+                    report_s = math.inf
                 await asyncio.sleep(POLL_S)
             return missing
 
@@ -266,7 +275,7 @@ class Installation:
                     await asyncio.sleep(2 * FOLLOW_S)  # its log file is read with a delay
                     file = f" with {host.source(service.config).file}" if service.config else ""
                     names = dict.fromkeys(
-                        [log_name(service.unit.name), *["postgresql"] * (service.program == "patroni")]
+                        [unit_log(service.unit), *["postgresql"] * (service.program == "patroni")]
                     )
                     raise ClusterError(
                         f"{service.unit.name} failed on {host.name}{file}:"
@@ -291,7 +300,7 @@ class Installation:
         parts = []
         for host in suspects:
             files = {
-                log_name(one.unit.name): f" ({host.source(one.config).file})"
+                unit_log(one.unit): f" ({host.source(one.config).file})"
                 for one in self._services[host.name]
                 if one.config
             }

@@ -21,7 +21,7 @@ from outlast.plugins._stack.model import DATA_FILES, Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
-from outlast.plugins._stack.services import STORES, dig, note_units, running, supply_units
+from outlast.plugins._stack.services import dig, note_units, running, supply_units
 from outlast.sdk import ClusterSpec, ConfigError
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
@@ -132,7 +132,7 @@ def describe(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> di
     hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
     members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
     nodes = [name for name, host in hosts.items() if host["port"]]
-    stores = [name for name, host in hosts.items() if host["units"].keys() & set(STORES)]
+    stores = facts.dcs_members(stack)
     delays, (user, database, alias) = list(facts.delays(stack)), application(stack)
     stack.differ(
         stack.origin,

@@ -2,30 +2,27 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from outlast.plugins._stack.guest.init import BOOTED
 from outlast.plugins._stack.guest.units import BY_HAND
 from outlast.plugins._stack.hosts import root_of, run_on
 from outlast.plugins._stack.section import facts_of
-from outlast.sdk import OutlastError, wait_for
-
-if TYPE_CHECKING:
-    from outlast.plugins._stack.cluster import StackCluster
+from outlast.sdk import Cluster, Killable, OutlastError, wait_for
 
 _BOOT_S: Final = 90.0
 
 
-async def is_replaced_primary(cluster: StackCluster, node: str) -> bool:
+async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
     """Return whether starting a stopped server would give the cluster a second primary."""
     facts = facts_of(cluster.spec)["hosts"][node]
     if "postgres" not in facts["units"] or "patroni" in facts["units"]:
         return False
     is_standby = (root_of(cluster.lab, node) / facts["data"].lstrip("/") / "standby.signal").exists()
-    return not is_standby and await cluster.primary() not in (None, node)
+    return not is_standby and (await cluster.view()).primary not in (None, node)
 
 
-async def awaits_operator(cluster: StackCluster, node: str) -> bool:
+async def awaits_operator(cluster: Cluster, node: str) -> bool:
     """Return whether a node's PostgreSQL is down, and nothing in its files is meant to start it."""
     units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
     if "postgres" not in units or "patroni" in units or not host.is_on:
@@ -39,6 +36,6 @@ async def awaits_operator(cluster: StackCluster, node: str) -> bool:
         by_hand = (await run_on(host, "cat", BY_HAND)).stdout.split()
     except (OutlastError, TimeoutError):
         return False
-    if await cluster.process_ids(node, "postgres"):
+    if not isinstance(cluster, Killable) or await cluster.process_ids(node, "postgres"):
         return False
     return bool({"postgresql", units["postgres"]} & set(by_hand)) or await is_replaced_primary(cluster, node)

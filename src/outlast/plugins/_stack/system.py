@@ -6,6 +6,7 @@ import platform
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address
+from itertools import cycle
 from pathlib import Path
 
 import psycopg
@@ -43,6 +44,7 @@ from outlast.sdk import (
     publish,
 )
 from outlast.systems import credentials
+from outlast.systems._sealed_hosts import ENTRY_PORT
 from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
 
@@ -178,6 +180,7 @@ class AsWrittenSystem(System[StackCluster]):
         for node in spec.nodes:
             await publish(lab, spec, self.ports(spec), node)
         cluster = self.attach(lab, spec)
+        await _publish_entry(cluster)
         await Installation(cluster, stack, postgres, progress).run()
         return cluster
 
@@ -186,11 +189,21 @@ class AsWrittenSystem(System[StackCluster]):
         await load_dataset(cluster, progress)
 
 
+async def _publish_entry(cluster: StackCluster) -> None:
+    """Let this machine's own clients enter where production's do, unless a pooler renames the database."""
+    options = conninfo_to_dict(cluster.routes()[0].dsn)
+    ends = zip(str(options["hostaddr"]).split(","), cycle(str(options.get("port", "")).split(",")))
+    for number, (address, port) in enumerate(ends if options["dbname"] == cluster.spec.database else ()):
+        await cluster.lab.publish(f"{ENTRY_PORT}{number}", address, int(port or 5432), None)
+
+
 def _entry_refusal(text: str, names: Mapping[str, str]) -> str | None:
     try:
         options = conninfo_to_dict(text)
         for name in str(options.get("host")).split(","):
             IPv4Address(names.get(name, name))
+        for port in str(options.get("port", "")).split(","):
+            int(port or 5432)
     except (psycopg.Error, ValueError):
         return (
             f"stack.entry must be like 'host=HOST port=5000', with an address or one of: {', '.join(names)}"

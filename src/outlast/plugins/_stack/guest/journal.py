@@ -12,6 +12,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from outlast.plugins._stack.guest.units import Unit
+
 FOLLOW_S: Final = 0.25
 FAILED: Final = "failed-units"
 """The log that gets the name of each unit's log when the unit has failed for good."""
@@ -29,6 +31,12 @@ def log_name(*hints: str) -> str:
     """Return the log for a unit, a syslog tag or the parts of a path, under the name that the log rules use."""
     known = (name for hint in hints for part, name in _NAMES.items() if part in hint.lower())
     return next(known, re.sub(r"[^\w-]", "_", hints[0])[:60])
+
+
+def unit_log(unit: Unit) -> str:
+    """Return a unit's log. Its program decides, because a unit can have any name."""
+    program = Path("".join(unit.get("ExecStart").split()[:1])).name
+    return log_name(program if program in _NAMES else unit.name)
 
 
 def log(name: str, text: str) -> None:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.plugins._stack.guest import processes
-from outlast.plugins._stack.guest.journal import FAILED, datagrams, log, log_name, output_of
+from outlast.plugins._stack.guest.journal import FAILED, datagrams, log, output_of, unit_log
 from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES, Unit, command, enabled_units, load_unit
 
 TIMEOUT_S: Final = 90.0
@@ -70,7 +70,7 @@ class UnitSupervisor:
 
     def __init__(self, unit: Unit, mark: int) -> None:
         self.unit, self.state, self.pid, self.is_held = unit, "inactive", 0, False
-        self.mark, self._log = mark, log_name(unit.name)
+        self.mark, self._log = mark, unit_log(unit)
         self._task: asyncio.Task[None] | None = None
         self._started: asyncio.Future[bool] = asyncio.Future()
         self._ready = asyncio.Event()

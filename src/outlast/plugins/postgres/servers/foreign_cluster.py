@@ -90,7 +90,7 @@ def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Surv
             rate = round(max(0, later.view.lsn - now.view.lsn) / RATE_LOOK_S, 1)
         losses = failovers([now, later] if later is not None else [now], rate)
         loss = best(newest[1], losses)
-        missing = _missing(nodes, [sighting.place for sighting, _found in primaries])
+        missing = _missing(nodes, [sighting.name or sighting.place for sighting, _found in primaries])
     source = newest[1] if newest else answered[0][1] if answered else None
     return ForeignCluster(
         asked=asked,
