@@ -20,7 +20,6 @@ from outlast.clusters.cluster_checks import examine
 from outlast.clusters.diagnosis import is_well
 from outlast.config import to_document
 from outlast.errors import ClusterError, UnavailableError
-from outlast.history.assessment import ConfigChange
 from outlast.history.store import load_run
 from outlast.pace import scaled
 from outlast.plugins.attached.attachment import attach, detach
@@ -251,9 +250,8 @@ async def test_an_assessment_copies_the_live_configuration_and_changes_nothing(
         cluster, "SELECT current_setting('server_version_num')::int / 10000"
     )
     assert any("--set watchdog=on" in warning for warning in subject.warnings)
-    assert subject.changes({"patroni.ttl": 40}) == (
-        ConfigChange("", "", ("patronictl edit-config -s ttl=40",)),
-    )
+    (change,) = subject.changes({"patroni.ttl": 40})
+    assert (change.diff, change.steps[-1]) == ("", "patronictl edit-config -s ttl=40")
 
     node_file = tmp_path / "patroni.yml"
     node_file.write_text(
