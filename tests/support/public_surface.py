@@ -84,7 +84,7 @@ def _python(thing: Any, name: str) -> Lines:
     if inspect.isfunction(thing):
         for place, parameter in enumerate(inspect.signature(thing).parameters.values()):
             if parameter.name != "self":
-                where = "keyword" if parameter.kind is parameter.KEYWORD_ONLY else place
+                where = "keyword" if parameter.kind >= parameter.KEYWORD_ONLY else place
                 yield f"python {name}({parameter.name}) {where}"
                 if parameter.default is not parameter.empty:
                     yield f"python {name}({parameter.name}) optional{_default(parameter.default)}"

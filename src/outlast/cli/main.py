@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import itertools
 import logging
 import os
 import sys
@@ -84,6 +85,8 @@ class LazyGroup(click.Group):
         if command is not None and command.name and ctx.default_map and command.name in ctx.default_map:
             section = conventions.parameters(command, ctx.default_map[command.name])
             ctx.default_map = {**ctx.default_map, name: section}
+        if not ctx.resilient_parsing:
+            _warn_of_hidden_directories(args)
         return super().resolve_command(ctx, args)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -105,6 +108,17 @@ class LazyGroup(click.Group):
                     for purpose, group in GROUPS.items()
                 ]
             )
+
+
+def _warn_of_hidden_directories(args: list[str]) -> None:
+    """Warn if the name of a cluster is both a preset's, which takes precedence, and a directory's."""
+    words = [part for word in args for part in word.split("=", 1)]
+    for before, name in itertools.pairwise(words):
+        if before in ("--system", "up", "assess", "validate") and os.path.isdir(name):  # noqa: PTH112
+            from outlast.config.loader import PRESETS  # here: it takes long
+
+            if name in PRESETS:
+                warn(f"{name} selects Outlast's preset; to test the files in that directory, write ./{name}")
 
 
 def _aliases(command: str) -> str:

@@ -240,6 +240,11 @@ def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
         list(peers.values()) or floating,
         lambda file: hosts_in(file.settings.get("listen_addresses")),
     )
+    for _, host, file, path in [one for one in site.started if one[0] == "pgpool"]:
+        if not file.find(r"^\s*(backend_port|include)"):
+            ports = (f"backend_port{number} = 5432" for number in numbered(file, "backend_hostname"))
+            host.files[path] = _with_line(file, "\n".join(ports)).file
+            site.note(file, "no backend has a port", "the lab's copy has 5432")
 
 
 def place_pgpool_files(site: LooseSite) -> None:
