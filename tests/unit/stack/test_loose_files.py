@@ -351,3 +351,18 @@ def test_a_damaged_proxy_file_is_not_dropped_silently(tmp_path: Path) -> None:
     assert decisive(stack) == [("haproxy.cfg", None, "this file has no settings")]
     with pytest.raises(ConfigError, match="carriage returns"):
         placed(tmp_path, {"haproxy.cfg": HAPROXY.replace("\n", "\r")})
+
+
+def test_live_settings_are_never_ignored_for_their_name(tmp_path: Path) -> None:
+    live = "ttl: 20\nloop_wait: 2\nretry_timeout: 5\npause: true\n"
+    stack = placed(
+        tmp_path / "loose", {"p.yml": node(), "show-config.txt": live, "notes.txt": "Ask the DBA.\n"}
+    )
+    assert stack.live_settings.text == live
+    assert decisive(stack) == []
+    save(stack, tmp_path / "hosts")
+    assert decisive(read_directory(str(tmp_path / "hosts"))) == []
+    (tmp_path / "hosts/patroni-live.yml").rename(tmp_path / "hosts/live.out")
+    assert decisive(read_directory(str(tmp_path / "hosts"))) == [
+        ("live.out", None, "this file is in no host's directory")
+    ]

@@ -10,6 +10,7 @@ from typing import Final
 
 from outlast.config.snapshot import ACTIVE_SNAPSHOT
 from outlast.plugins._stack.model import CLIENT, LIVE_SETTINGS, HostFile, Stack, StackHost
+from outlast.plugins.postgres.importers._other_files import _is_outlasts, format_of, is_document
 from outlast.sdk import At, ConfigError, Source
 
 FILES_MAX: Final = 5000
@@ -44,6 +45,25 @@ def read_directory(path: str) -> Stack:
             )
     if (root / LIVE_SETTINGS).exists():
         stack.live_settings = read_file(stack, root / LIVE_SETTINGS, root)
+    for stray in sorted(root.iterdir()):
+        is_candidate = (
+            stray.name not in ("hosts", LIVE_SETTINGS) and _is_inside(stray, root) and stray.is_file()
+        )
+        if is_candidate and not is_document(stray) and not _is_outlasts(str(stray)) and format_of(str(stray)):
+            is_linked = any(
+                file.origin and stray.resolve() == Path(file.origin).resolve()
+                for file in (
+                    stack.live_settings,
+                    *(one for host in stack.hosts for one in host.files.values()),
+                )
+                if file
+            )
+            if not is_linked:
+                stack.differ(
+                    str(stray),
+                    "this file is in no host's directory",
+                    f"the lab leaves it out; Patroni's live settings belong in {LIVE_SETTINGS}",
+                )
     return stack
 
 

@@ -20,7 +20,7 @@ from outlast.plugins._stack.guest.units import Unit
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
 from outlast.plugins._stack.patroni_variables import with_variables
 from outlast.plugins._stack.services import HostService, services_of
-from outlast.plugins.postgres.importers._other_files import _NOT_CONFIGURATION, _OWN_FILE, _files_below
+from outlast.plugins.postgres.importers._other_files import _OWN_FILE, _files_below, is_document
 from outlast.sdk import ConfigError, Source
 
 PRESET: Final = "/etc/systemd/system-preset/50-outlast.preset"
@@ -149,7 +149,7 @@ def _listed(paths: Sequence[str]) -> Iterator[tuple[Path, Path]]:
         for path in below:
             if path.suffix in _TEMPLATES and path.with_suffix("") in below:
                 continue  # its rendered file is beside it
-            if re.search("user.*txt", path.name) or not _NOT_CONFIGURATION.fullmatch(path.name.lower()):
+            if re.search("user.*txt", path.name) or not is_document(path):
                 yield path, given
 
 

@@ -16,7 +16,7 @@ from outlast.plugins.postgres.importers.draft import Draft
 
 _ENTRIES_MAX: Final = 5000
 _COMPOSE_FILE: Final = re.compile(r"(docker-)?compose\.ya?ml")
-_READABLE: Final = ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini", ".env", ".service")
+_READABLE: Final = ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini", ".env", ".service", ".txt", ".out")
 _NOT_CONFIGURATION: Final = re.compile(
     r"(readme|license|licence|notice|changelog).*|.*~"
     r"|.*\.(md|rst|txt|html|xml|pdf|png|jpe?g|gif|svg|log|out|err|bak|old|orig|rej|patch|diff|sample|example|dpkg-\w+)"
@@ -60,6 +60,17 @@ def format_of(file: str) -> str | None:
         return None
 
 
+def is_document(path: Path) -> bool:
+    """Return whether a file in a directory is no configuration. A saved ``patronictl show-config`` is one."""
+    if not _NOT_CONFIGURATION.fullmatch(path.name.lower()):
+        return False
+    if path.suffix.lower() not in (".txt", ".out") or _NOT_CONFIGURATION.fullmatch(path.stem.lower()):
+        return True
+    if Path(path.stem).suffix in (".yml", ".yaml", ".conf", ".cfg", ".ini"):
+        return path.with_suffix("").exists()
+    return path.is_symlink() or format_of(str(path)) != "patronictl"
+
+
 def find_files(arguments: Sequence[str]) -> FoundFiles:
     """Return the files, with those of each directory in its place. Raises ConfigError."""
     found = FoundFiles()
@@ -87,7 +98,7 @@ def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
     projects: list[Path] = []
     for path in _files_below(root):
         file = str(path)
-        if _NOT_CONFIGURATION.fullmatch(path.name.lower()):
+        if is_document(path):
             continue
         if path.is_dir() or not Path(os.path.realpath(path)).is_relative_to(root.resolve()):
             unread[file] = (
