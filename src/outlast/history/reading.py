@@ -144,7 +144,8 @@ def recent_latencies_ms(folder: Path, since_ns: int) -> npt.NDArray[np.float64]:
             code for code, tag in enumerate(_names(path / NAMES_FILE).tags) if code and tag[0] == Outcome.OK
         ]
         for half in tail.halves:
-            rows = half.rows[half.rows["complete_ns"] > since_ns]
+            rows = half.rows[: _filled(half)]
+            rows = rows[rows["complete_ns"] > since_ns]
             rows = rows[np.isin(rows["tag"], acked)]
             latencies.append((rows["complete_ns"] - rows["invoke_ns"]) / 1e6)
     together = np.concatenate(latencies)
@@ -191,9 +192,19 @@ def _parts(tail: Tail, sealed: int) -> list[_Part]:
     return [part for part in parts if part.generation > sealed]
 
 
+def _filled(half: Half) -> int:
+    """Return how many rows are in use, without touching the pages of most others."""
+    count = 256
+    while True:
+        # Rows fill up in order, and invoke_ns is stored last.
+        free = np.flatnonzero(half.rows["invoke_ns"][:count] == 0)
+        if len(free) or count >= len(half.rows):
+            return int(free[0]) if len(free) else len(half.rows)
+        count *= 4
+
+
 def _part(half: Half, *, with_open: bool) -> _Part:
-    free = np.flatnonzero(half.rows["invoke_ns"] == 0)  # rows fill up in order, invoke_ns is stored last
-    rows = half.rows[: int(free[0]) if len(free) else len(half.rows)].copy()
+    rows = half.rows[: _filled(half)].copy()
     kept = np.arange(len(rows)) if with_open else np.flatnonzero(rows["tag"])
     texts = half.payloads()
     payloads = [_text(texts.get(row)) for row in kept.tolist()] if texts else None

@@ -106,7 +106,9 @@ class LiveFeed:
         ok = sum(worker.ok + worker.local for worker in counts)
         before_ns, before = self._last
         rate = (ok - before) / max(seconds_between(before_ns, now), 1e-3) if before_ns else 0.0
-        p50_ms, p99_ms = self._latencies(before_ns) if before_ns and not self.end_ns else (None, None)
+        p50_ms, p99_ms = (
+            self._latencies(before_ns) if before_ns and ok > before and not self.end_ns else (None, None)
+        )
         self._last = (now, ok)
         is_loading = bool(self.start_ns) and not self.end_ns
         outage_s = self._measure_outage(now)

@@ -9,6 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from copy import deepcopy
+from functools import lru_cache
+from typing import Final
 
 from ruamel.yaml import YAML
 from ruamel.yaml.error import MarkedYAMLError, YAMLError
@@ -44,6 +47,7 @@ _INT = re.compile(r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+")
 _FLOAT = re.compile(
     r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?|[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)"
 )
+_CACHED_CHARS_MAX: Final = 1 << 16
 
 
 def parse_yaml(
@@ -55,8 +59,20 @@ def parse_yaml(
 
     Raises ReadError for anything that is not one YAML 1.2 document.
     """
+    read = _parsed if len(text) <= _CACHED_CHARS_MAX else _parsed.__wrapped__
+    value, lines, overridden = read(text, tags=tags, may_repeat=repeated is not None)
+    if repeated is not None:
+        repeated += overridden
+    return deepcopy(value), dict(lines)
+
+
+@lru_cache(maxsize=64)
+def _parsed(text: str, *, tags: bool, may_repeat: bool) -> tuple[object, Lines, list[tuple[str, int]]]:
+    """Cached, because the parser is slow and several readers look at the same file."""
+    repeated: list[tuple[str, int]] = []
     try:
-        return _Builder(YAML(typ="safe", pure=True).parse(text), tags=tags, repeated=repeated).document()
+        events = YAML(typ="safe", pure=True).parse(text)
+        return *_Builder(events, tags=tags, repeated=repeated if may_repeat else None).document(), repeated
     except MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         problem = re.sub(r"(?<=tag handle).*", "", error.problem or "invalid YAML")

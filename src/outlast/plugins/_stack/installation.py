@@ -51,6 +51,7 @@ class Installation:
         self._lab = cluster.lab
         self._nodes = [host for host in stack.hosts if cluster.facts["hosts"][host.name]["port"]]
         self._services = {host.name: services_of(host) for host in stack.hosts}
+        self._ask_dcs_at_s = math.inf
 
     async def run(self) -> None:
         """Return once the cluster is healthy and takes writes at its entry point."""
@@ -104,7 +105,7 @@ class Installation:
                 for one in services
                 if one.program not in _SERVERS and waiting & set(one.unit.related("After", "Requires"))
             }
-        await hosts.run_on(self._lab.hosts[host.name], "systemctl", "default", *waiting, timeout_s=STEP_S)
+        await hosts.run_on(self._lab.hosts[host.name], "outlast-install", *waiting, timeout_s=STEP_S)
 
     async def _start_pgpool(self) -> None:
         """Start one after another, as its manual asks. Its watchdog notices no failure until its life check runs."""
@@ -228,8 +229,16 @@ class Installation:
         mode = dynamic_settings(self._stack).get("synchronous_mode")
         if len(self._nodes) == 1 or not (is_on(mode) or mode == "quorum"):
             return ""
-        done = await self._cluster.patronictl(self._nodes[0].name, "list", "--format", "json")
-        is_pending = '"Replica"' in done.stdout and not re.search("(Sync|Quorum) Standby", done.stdout)
+        log = self._log(self._nodes[0], "patroni")
+        if re.search(r"Synchronous standby status assigned to \[?'?\w", log):
+            return ""
+        # Each call of patronictl takes a second of CPU time, so the log gets two loops to show the assignment.
+        loop_s = number(dynamic_settings(self._stack).get("loop_wait"), 10)
+        self._ask_dcs_at_s = min(self._ask_dcs_at_s, time.monotonic() + 2 * loop_s)
+        is_pending = "Assigning synchronous standby status" in log and time.monotonic() < self._ask_dcs_at_s
+        if not is_pending:
+            done = await self._cluster.patronictl(self._nodes[0].name, "list", "--format", "json")
+            is_pending = '"Replica"' in done.stdout and not re.search("(Sync|Quorum) Standby", done.stdout)
         return "the DCS names no synchronous standby" * is_pending
 
     async def _no_entry(self) -> str:

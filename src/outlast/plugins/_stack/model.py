@@ -104,4 +104,5 @@ class Stack:
     def digest(self) -> str:
         """Return a short hash of the user's files."""
         files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
+        files += filter(None, [self.live_settings])
         return hashlib.sha256(repr([file.content for file in files]).encode()).hexdigest()[:8]

@@ -208,6 +208,7 @@ def supply_programs(host: StackHost, postgres: PostgresInstall) -> dict[str, Pat
     ):
         host.supply(path, client_script())
     for name in ("init", "dns"):
-        code = f"from outlast.plugins._stack.guest.{name} import main\nmain()\n"
+        # asyncio does without ssl, which takes long to load.
+        code = f"sys.modules['ssl'] = None\nfrom outlast.plugins._stack.guest.{name} import main\nmain()\n"
         host.supply(f"/usr/lib/outlast/{name}", _python(code, "outlast"))
     return {path: target for path, target in links.items() if Path(path) != target}

@@ -15,6 +15,7 @@ from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
 from outlast.plugins._stack.first_boot import supply_first_boots
 from outlast.plugins._stack.gaps import note_gaps
+from outlast.plugins._stack.known_stacks import KnownStack, recall, remember
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
 from outlast.plugins._stack.model import DATA_FILES, Stack
@@ -34,7 +35,13 @@ _NOT_SHOWN: Final = (
 
 def stack_of(spec: ClusterSpec) -> Stack:
     """Return a cluster's hosts. Raises ConfigError."""
-    return read_stack(facts_of(spec)["files"], facts_of(spec)["patch"])
+    return known_stack(spec).stack
+
+
+def known_stack(spec: ClusterSpec) -> KnownStack:
+    """Return what a cluster's files hold now. Raises ConfigError."""
+    paths, patch = facts_of(spec)["files"], facts_of(spec)["patch"]
+    return recall(paths, patch) or _read(paths, patch)
 
 
 def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> Stack:
@@ -128,7 +135,16 @@ def clusters_in(document: Document) -> tuple[ClusterSpec]:
 
 def describe(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> dict[str, Any]:
     """Return the keys of the cluster file that stands for some files."""
+    return _read(paths, patch).document
+
+
+def _read(paths: Sequence[str], patch: Mapping[str, str] | None) -> KnownStack:
     stack = read_stack(paths, patch)
+    remember(known := KnownStack(stack, _document(stack, paths, patch)))
+    return known
+
+
+def _document(stack: Stack, paths: Sequence[str], patch: Mapping[str, str] | None) -> dict[str, Any]:
     hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
     members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
     nodes = [name for name, host in hosts.items() if host["port"]]

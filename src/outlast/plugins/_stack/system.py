@@ -23,7 +23,7 @@ from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
 from outlast.plugins._stack.model import HostFile, Stack
 from outlast.plugins._stack.passwords import fill_passwords
-from outlast.plugins._stack.reader import describe, stack_of
+from outlast.plugins._stack.reader import known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
 from outlast.plugins._stack.translation import model_of, with_fix
@@ -67,7 +67,7 @@ class AsWrittenSystem(System[StackCluster]):
         patch = facts.get("patch")
         if not isinstance(patch, dict) or not all(isinstance(diff, str) for diff in patch.values()):
             return "stack.patch cannot be set; edit the files"
-        written, stated = to_document(ClusterSpec(**describe(facts["files"], patch))), to_document(spec)
+        written, stated = to_document(ClusterSpec(**known_stack(spec).document)), to_document(spec)
         own = dict(written.pop("stack"))  # type: ignore[arg-type]
         if own["digest"] != facts.get("digest"):
             return f"{facts['files'][0]} has changed since it was read; run the command again"

@@ -1,11 +1,10 @@
 """A host's sudo, systemctl and their kin: passes its arguments and open files to the host's init.
 
-A copy runs as a script, so it imports nothing of Outlast.
+A copy runs as a script, so it imports nothing of Outlast. Importing json and socket would triple its start-up time.
 """
 
-import json
+import _socket
 import os
-import socket
 import sys
 
 CONTROL = "run/outlast/control"
@@ -19,10 +18,11 @@ def main() -> int:
         request |= {"cwd": os.path.realpath("."), "env": dict(os.environ)}
     try:
         os.chdir(f"{directory}/root" if name == "enter" else "/")
-        with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as init:
-            init.connect(CONTROL)
-            socket.send_fds(init, [json.dumps(request).encode()], [0, 1, 2])
-            return int(init.recv(16) or 255)
+        init = _socket.socket(_socket.AF_UNIX, _socket.SOCK_SEQPACKET)
+        init.connect(CONTROL)
+        streams = b"".join(number.to_bytes(4, sys.byteorder) for number in range(3))
+        init.sendmsg([ascii(request).encode()], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, streams)])
+        return int(init.recv(16) or 255)
     except OSError as error:
         print(f"the host's init does not answer: {error.strerror}", file=sys.stderr)
         return 255

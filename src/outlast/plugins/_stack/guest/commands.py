@@ -88,6 +88,8 @@ async def _enter(manager: ServiceManager, arguments: list[str], caller: Launch) 
             )
             await asyncio.wait({asyncio.create_task(job)}, timeout=START_WAIT_S)
             return 0
+        case ["-u", _, "--", "outlast-install", *waiting]:
+            return int(not await manager.start(manager.enabled(), without=waiting))
         case ["-u", _, "--", "outlast-hold", unit] if service := manager.find(unit):
             service.is_held = True
             return 0
@@ -155,8 +157,6 @@ async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int
     if verb in ("daemon-reload", "reset-failed"):
         manager.reread()
         return 0, ""
-    if verb == "default":  # Outlast names the services that must wait
-        return int(not await manager.start(manager.enabled(), without=names)), ""
     if not names:
         raise getopt.GetoptError(f"{verb} without a unit")
     results = [await _control(manager, verb, name) for name in names]

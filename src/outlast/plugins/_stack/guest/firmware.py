@@ -58,7 +58,7 @@ def _start(plan: SealPlan, first_pid: int, log: int) -> NoReturn:
             os.dup2(log, 2)
             os.execve(
                 sys.executable,
-                [sys.executable, "-IB", "/usr/lib/outlast/init"],
+                [sys.executable, "-IBS", "/usr/lib/outlast/init"],
                 {"PATH": PATH, "LANG": "C.UTF-8"},
             )
         except OSError as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import asyncio
 import contextlib
 import json
@@ -84,13 +85,17 @@ async def _readable(connection: socket.socket) -> None:
 
 async def _answer(manager: ServiceManager, connection: socket.socket) -> None:
     """Carry out one command, or cancel it when its caller goes away."""
-    with connection, contextlib.suppress(OSError, ValueError, KeyError), contextlib.ExitStack() as opened:
+    with (
+        connection,
+        contextlib.suppress(OSError, ValueError, SyntaxError, KeyError),
+        contextlib.ExitStack() as opened,
+    ):
         await _readable(connection)
         message, streams, _, _ = socket.recv_fds(connection, 1 << 18, 3)
         for stream in streams:
             os.set_inheritable(stream, False)
             opened.callback(os.close, stream)
-        request = json.loads(message)
+        request = ast.literal_eval(message.decode())
         pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
         caller = processes.Launch(streams, "root", request["cwd"], request["env"], processes.mark_of(pid))
         job = asyncio.create_task(commands.carry_out(manager, request["argv"], caller))

@@ -1,0 +1,71 @@
+"""The stacks that this process has read or received. Reading one is slow, and a Dask worker lacks its files."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from copy import deepcopy
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from pydantic import ConfigDict, TypeAdapter, with_config
+
+from outlast.plugins._stack.model import Stack
+from outlast.sdk import ConfigError
+
+_KEPT_MAX: Final = 32
+
+
+@with_config(ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"))
+@dataclass(frozen=True, slots=True)
+class KnownStack:
+    """A stack, and the keys of the cluster file that stands for it."""
+
+    stack: Stack
+    document: dict[str, Any]
+
+
+_known: dict[str, tuple[KnownStack, dict[str, object]]] = {}
+
+
+def remember(known: KnownStack, *, watches_files: bool = True) -> None:
+    """Keep a copy of a stack until one of its files changes."""
+    stack, section = known.stack, known.document["stack"]
+    files = [stack.live_settings, *(file for host in stack.hosts for file in host.files.values())]
+    paths = [*section["files"], *(file.origin for file in files if file and file.origin)]
+    stamps = {path: _stamp(path) for path in paths if watches_files}
+    _known[_key(section["files"], section["patch"])] = deepcopy(known), stamps
+    if len(_known) > _KEPT_MAX:
+        del _known[next(iter(_known))]
+
+
+def recall(paths: Sequence[str], patch: Mapping[str, str]) -> KnownStack | None:
+    """Return a copy of what was last read from some files, unless they have changed."""
+    known, stamps = _known.get(_key(paths, patch), (None, {}))
+    return deepcopy(known) if all(_stamp(path) == stamp for path, stamp in stamps.items()) else None
+
+
+def packed(known: KnownStack) -> bytes:
+    """Return a stack for ``receive``. It holds the passwords in the files."""
+    return TypeAdapter(KnownStack).dump_json(known)
+
+
+def receive(file: Path) -> None:
+    """Use a packed stack in place of the files that it was read from. Raises ConfigError."""
+    try:
+        remember(TypeAdapter(KnownStack).validate_json(file.read_bytes()), watches_files=False)
+    except (OSError, ValueError, KeyError):
+        raise ConfigError("cannot read the packed files", file=str(file), hint="omit --packed") from None
+
+
+def _key(paths: Sequence[str], patch: Mapping[str, str]) -> str:
+    return json.dumps([list(paths), sorted(patch.items())])
+
+
+def _stamp(path: str) -> object:
+    try:
+        status = Path(path).stat()
+    except OSError:
+        return None
+    return status.st_ino, status.st_size, status.st_ctime_ns
