@@ -12,10 +12,9 @@ from outlast._secrets import redacted_command
 from outlast.api.loop_thread import LoopThread
 from outlast.clock import now_ns
 from outlast.errors import ConfigError
+from outlast.experiments.assess._local_labs import local_labs
 from outlast.experiments.assess.assessor import AssessmentRequest, Assessor, with_programs
 from outlast.experiments.assess.objectives import read_objectives
-from outlast.experiments.campaigns.executor import LocalExecutor
-from outlast.experiments.simulated.search import BatchExecutor
 from outlast.history.assessment import Assessment
 from outlast.hosts.state import new_run_folder
 from outlast.plugins._stack.assessed import read_assessed
@@ -82,11 +81,12 @@ def assess(
             started_ns=started_ns,
         )
         progress = logging.getLogger("outlast.assess").info
-        assessor = Assessor(await with_programs(request, progress), progress)
-        store = new_run_folder("assess")
-        return await assessor.run(
-            store, LocalExecutor(None, store / "runs"), BatchExecutor(None, store / "runs")
-        )
+        request = await with_programs(request, progress)
+        async with local_labs(subject.spec, None) as executor_for:
+            assessor = Assessor(request, progress)
+            store = new_run_folder("assess")
+            labs = executor_for(store / "runs")
+            return await assessor.run(store, labs, labs)
 
     with closing(LoopThread()) as loop:
         return loop.run(run())

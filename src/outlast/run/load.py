@@ -20,6 +20,7 @@ from outlast.files import last_lines
 from outlast.history._connections import ConnectionWatch
 from outlast.history.reading import live_counts
 from outlast.hosts.base import Host, Process, Program
+from outlast.hosts.netns.host import NetnsHost
 from outlast.hosts.state import runs_folder
 from outlast.moved import moved_names
 from outlast.pace import scaled, scaled_deadline_ns
@@ -206,8 +207,13 @@ class Load:
         if writers and self._connections is None and isinstance(workload, ProbesConnections):
             configs[configs.index(writers[0])] = await workload._with_connection_probe(context, spec, writers)
             self._connections = ConnectionWatch(context.folder)
+        host, forks = context.host, False
+        is_plain = workload.worker_module == Workload.worker_module and not any(one.argv for one in configs)
+        if len(configs) > 1 and is_plain and workload._worker_imports and isinstance(host, NetnsHost):
+            await host._preload([workload.worker_module, *workload._worker_imports])
+            forks = True
         for config in configs:
-            await self._spawn(context.host, workload, config.name, [config])
+            await self._spawn(host, workload, config.name, [config], forks=forks)
 
     def _numbered(self, configs: Sequence[WorkerConfig]) -> list[WorkerConfig]:
         """Give each worker process numbers of its own."""
@@ -220,15 +226,23 @@ class Load:
         return numbered
 
     async def _spawn(
-        self, host: Host, workload: Workload, name: str, configs: Sequence[WorkerConfig]
+        self,
+        host: Host,
+        workload: Workload,
+        name: str,
+        configs: Sequence[WorkerConfig],
+        *,
+        forks: bool = False,
     ) -> None:
-        argv = [sys.executable, "-m", workload.worker_module]
+        argv = (
+            [f"{workload.worker_module}:_forked"] if forks else [sys.executable, "-m", workload.worker_module]
+        )
         for config in configs:
             path = host.folder / f"{config.name}.json"
             config.write(path)
             argv.append(str(path))
         env = None if configs[0].argv else WORKER_ENV  # a user's program would inherit it
-        process = await host.spawn(Program(f"load:{name}", argv, f"log/{name}.log", env))
+        process = await host.spawn(Program(f"load:{name}", argv, f"log/{name}.log", env, module=forks))
         self._workers += [_Worker(workload, config, process) for config in configs]
 
     async def _first_acks(self, host: Host) -> None:

@@ -181,6 +181,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return the cluster with a remedy, or None if ``--set`` applies it. Raises UnavailableError."""
         return None
 
+    def _packed(self, spec: ClusterSpec) -> bytes:
+        """Return what ``outlast drill --packed`` needs to run this cluster without the user's files, if anything."""
+        return b""
+
     def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
         """Return the cluster whose simulation proposes drills for this one."""
         return spec

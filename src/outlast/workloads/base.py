@@ -184,6 +184,8 @@ class Workload:
     is_kit: ClassVar[bool] = False
     """Whether its workers are programs that are under test themselves. They are prepared before other workloads start,
     one process records them all, and they need not write again after a fault."""
+    _worker_imports: ClassVar[tuple[str, ...]] = ()
+    """Slow modules that its workers need. If it lists any, several workers are forked from one process."""
     worker_module: ClassVar[str] = "outlast.workloads.worker"
     """The module that a worker process runs, with the paths of its configurations as arguments."""
     _about: ClassVar[str] = ""

@@ -48,5 +48,9 @@ def main(arguments: list[str]) -> int:
     return 0
 
 
+def _forked() -> int:
+    return main(sys.argv[1:])
+
+
 if __name__ == "__main__":
     sys.exit(main(sys.argv[1:]))

@@ -135,7 +135,7 @@ async def test_only_a_real_run_turns_a_suspect_into_a_failure(
     result = await assess(labs, simulate=True)
     assert (result.verdict, result.simulated) == (verdict, SimulationEffort(900, 30.0))
     assert [(one.status, one.runs, one.failed) for one in result.findings] == [finding]
-    assert [drill.name for drill, _ in labs.runs][:3] == ["partition", "manager", "suspect"]
+    assert [drill.name for drill, _ in labs.runs][:4] == ["partition", "manager", "blip", "suspect"]
 
 
 def suggest(monkeypatch: pytest.MonkeyPatch, **params: str) -> None:

@@ -10,7 +10,7 @@ import click
 
 from outlast._secrets import redacted_command
 from outlast.cli._differences import accept_option, warn_of_differences
-from outlast.cli.console import ERR
+from outlast.cli.experiments._assess_table import AssessProgress
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.failure import INTERRUPTED
 from outlast.cli.options import (
@@ -30,14 +30,13 @@ from outlast.cli.results.assessments import show_assessment
 from outlast.clock import now_ns
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
+from outlast.experiments.assess._local_labs import local_labs
 from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Assessor, with_programs
 from outlast.experiments.assess.objectives import read_objectives
-from outlast.experiments.simulated.search import BatchExecutor
 from outlast.hosts.state import new_run_folder
 from outlast.plugins._stack.assessed import read_assessed
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.html.write import check_page_file
-from outlast.report.literal import literal_text
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +136,6 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         stated,
         format_=options.format_,
         translate=options.translate,
-        is_distributed=options.executor != LOCAL,
     )
     request = AssessmentRequest(
         spec=subject.spec,
@@ -151,17 +149,19 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         changes=subject.changes,
         started_ns=started_ns,
     )
-    if options.executor == LOCAL:
-        request = await with_programs(request, _progress)
-    assessor = Assessor(request, _progress)
-    for warning in subject.warnings:
-        warn(warning)  # now, while stopping to correct the input still saves ten minutes
-    warn_of_differences([subject.spec])
-    async with executors(options.executor, options.jobs) as executor_for:
+    progress, is_local = AssessProgress(), options.executor == LOCAL
+    if is_local:
+        request = await with_programs(request, progress)
+    where = local_labs(subject.spec, options.jobs) if is_local else executors(options.executor, options.jobs)
+    async with where as executor_for:
+        assessor = Assessor(request, progress)
+        for warning in subject.warnings:
+            warn(warning)  # now, while stopping to correct the input still saves ten minutes
+        warn_of_differences([subject.spec])
         store = new_run_folder("assess")
         labs = executor_for(store / "runs")
-        simulations = BatchExecutor(options.jobs, store / "runs") if options.executor == LOCAL else labs
-        assessment = await assessor.run(store, labs, simulations)
+        async with progress.table(assessor, labs):
+            assessment = await assessor.run(store, labs, labs)
     code = show_assessment(
         assessment,
         html_file=options.html_file,
@@ -170,10 +170,6 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         brief=True,
     )
     return INTERRUPTED if assessment.ended == "interrupted" else code
-
-
-def _progress(message: str) -> None:
-    ERR.print(literal_text(f"assess: {message}"))
 
 
 def _check_outputs(sources: tuple[str, ...], options: AssessOptions) -> None:

@@ -75,8 +75,22 @@ class DrillOptions(RunOptions):
         return not (self.as_json or self.tap)
 
 
+def _receive_files(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
+    if file is not None:
+        from outlast.plugins._stack.known_stacks import receive  # here: only an assessment's runs have one
+
+        receive(Path(file))
+
+
 @click.command()
 @click.argument("names", nargs=-1, required=True, metavar="NAME|FILE…")
+@click.option(
+    "--packed",
+    hidden=True,
+    expose_value=False,
+    callback=_receive_files,
+    help="The files of an assessment's cluster.",
+)
 @collect(
     DrillOptions,
     click.option(

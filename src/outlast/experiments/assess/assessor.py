@@ -7,7 +7,7 @@ import contextlib
 import json
 import math
 import shutil
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
@@ -21,18 +21,19 @@ from outlast.config.document import read_document
 from outlast.config.writing import written, written_drill
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
+from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
     FailureCase,
     Settings,
     Suspicion,
     Trial,
     setting_texts,
-    settings_text,
 )
 from outlast.experiments.assess.experiment import Experiment, experiment_of, under_remedy
 from outlast.experiments.assess.outcome import RunOutcome, outcome_of
 from outlast.experiments.assess.schedule import Estimates, next_trial, wishes
 from outlast.experiments.campaigns.executor import Executor
+from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import (
     Assessment,
     ConfigChange,
@@ -52,6 +53,7 @@ WIND_DOWN_S: Final = 5.0
 """The least time at the end of the budget that is kept for removing labs and writing the report."""
 WIND_DOWN_SHARE: Final = 0.025
 WIND_DOWN_MAX_S: Final = 15.0
+_POLL_S: Final = 0.5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,7 +110,12 @@ class Assessor:
         self._cases: list[FailureCase] = []
         self._refused: list[UntestedItem] = []
         self._lacks_essential = False
-        self._proposals = suspects.Proposals()
+        unsimulated = (
+            "the assessment ended before it" if request.simulate else "the simulation was turned off"
+        )
+        self._proposals = suspects.Proposals(not_tested=[UntestedItem(suspects.WHAT, unsimulated)])
+        self._activity = ""
+        self._packed: dict[tuple[str, ...], list[str]] = {}
         self._store = Path()
         self._files = 0
         self._changes: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
@@ -155,8 +162,7 @@ class Assessor:
         ended: result.Ended
         try:
             await self._checkpoint()
-            await self._simulate(simulations)
-            await self._run_trials(labs)
+            await self._run_trials(labs, simulations)
             ended = "complete" if all(wish.is_extra for wish in wishes(self._cases)) else "budget"
         except asyncio.CancelledError:
             ended = "interrupted"
@@ -194,53 +200,82 @@ class Assessor:
         return budget_s - wind_down_s - self._elapsed_s
 
     def _report(self, message: str) -> None:
-        minutes, seconds = divmod(int(self._elapsed_s), 60)
-        self._progress(f"{minutes}:{seconds:02} {message}")
+        self._progress(f"{_clock(self._elapsed_s)} {message}")
+
+    def _announce(self, activity: str) -> None:
+        self._activity = activity
+        self._report(activity)
+
+    def _headline(self) -> str:
+        left = _clock(max(0.0, self._request.budget_s - self._elapsed_s))
+        return "; ".join(
+            filter(None, [f"{_clock(self._elapsed_s)} elapsed, at most {left} left", self._activity])
+        )
+
+    def _statuses(self, labs: Executor) -> list[TrialStatus]:
+        return list(statuses(self._cases, self._estimates, labs))
 
     async def _simulate(self, executor: Executor) -> None:
-        """Simulate before the first lab starts: a search keeps every core busy, which would spoil real timings."""
+        """Search for suspects, and leave the time to run one of them."""
         request, spec = self._request, system(self._spec.system)._simulated(self._spec)
         spare_s = self._left_s - self._estimates.of(self._cases[0].experiment) - WIND_DOWN_S
         seconds = min(request.budget_s * SIMULATED_SHARE, spare_s / suspects.OVERRUN)
-        reason = suspects.obstacle(spec, seconds) if request.simulate else "the simulation was turned off"
+        reason = suspects.obstacle(spec, seconds)
         self._proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]
         if reason:
             return
-        self._report(f"simulating for {seconds:.0f} s")
+        self._announce(f"simulating for {seconds:.0f} s")
         standard = [case.experiment.failure for case in self._cases]
         self._proposals = await suspects.propose(spec, standard, executor, seconds, request.seed)
+        self._activity = ""
         if effort := self._proposals.effort:
-            self._report(
+            self._announce(
                 f"simulated {effort.scenarios:,} scenarios; suspects: {len(self._proposals.suspects)}"
             )
         for failure, suspicion in self._proposals.suspects:
             self._add(failure, suspicion)
 
-    async def _run_trials(self, labs: Executor) -> None:
-        running: dict[asyncio.Task[None], Trial] = {}
+    async def _run_trials(self, labs: Executor, simulations: Executor) -> None:
+        """Keep every place busy. The simulation gets the first places that no required run needs."""
+        running: dict[asyncio.Task[None], int] = {}  # how many places each task takes
+        wants_simulation = self._request.simulate
         try:
             while self._left_s > 0:
-                while len(running) < labs.places and (trial := self._next(labs.places)):
-                    trial.is_running = True
-                    running[asyncio.create_task(self._run_trial(trial, labs))] = trial
+                while (free := (places := labs.places) - sum(running.values())) > 0:
+                    trial = self._next(places)
+                    if wants_simulation and not any(
+                        wish.trial is trial and not wish.is_extra for wish in wishes(self._cases)
+                    ):
+                        wants_simulation = False
+                        running[asyncio.create_task(self._simulate(_Share(simulations, free)))] = free
+                    elif trial is None:
+                        break
+                    else:
+                        trial.is_running, trial._started_ns = True, now_ns()
+                        running[asyncio.create_task(self._run_trial(trial, labs))] = 1
                 if not running:
                     return
                 await self._checkpoint()
                 await self._write_drills()
-                done, _ = await asyncio.wait(
-                    running, timeout=self._left_s, return_when=asyncio.FIRST_COMPLETED
+                room = asyncio.create_task(
+                    _more_places(labs, sum(running.values()) if free <= 0 else math.inf)
                 )
+                try:
+                    done, _ = await asyncio.wait(
+                        [*running, room], timeout=self._left_s, return_when=asyncio.FIRST_COMPLETED
+                    )
+                finally:
+                    room.cancel()
                 if not done:
                     return
                 for task in done:
-                    running.pop(task).is_running = False
+                    running.pop(task, None)
                     task.result()
         finally:
-            for task, trial in running.items():
-                trial.is_running = False
+            for task in running:
                 task.cancel()
             if running:
-                self._report("stopping the runs in progress")
+                self._announce("stopping the runs in progress")
                 await _ended(set(running))
 
     def _next(self, places: int) -> Trial | None:
@@ -250,17 +285,21 @@ class Assessor:
         return next_trial(self._cases, self._estimates, self._left_s, places)
 
     async def _run_trial(self, trial: Trial, labs: Executor) -> None:
-        experiment, began_ns = trial.experiment, now_ns()
+        experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
         seed = self._request.seed + len(trial.outcomes)
-        label = experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
         self._write(trial)
         self._report(f"running{' again' if trial.outcomes else ''}: {label}")
         try:
-            end = await labs.run(["drill", trial.file, "--seed", str(seed)])
-        except UnavailableError as error:  # the executor is gone; what has been found is still reported
+            end = await labs.run(["drill", trial.file, "--seed", str(seed), *self._packed_option(trial)])
+        except (
+            UnavailableError,
+            ConfigError,
+        ) as error:  # the executor or a file is gone; the findings remain
             outcome = RunOutcome(seed=seed, gap=error.message, is_refused=True)
         else:
             outcome = outcome_of(end, experiment, seed, trial.suspected)
+        finally:
+            trial.is_running = False
         trial.outcomes.append(outcome)
         if outcome.is_evidence:
             self._estimates.learn(experiment, seconds_between(began_ns, now_ns()))
@@ -269,6 +308,16 @@ class Assessor:
             self._report(f"found: {label}: {summaries}")
         else:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
+
+    def _packed_option(self, trial: Trial) -> list[str]:
+        """Return the arguments that give a run the user's files, on any machine."""
+        if (key := setting_texts(trial.settings)) not in self._packed:
+            file = self._store / f"{len(self._packed)}.packed"
+            if content := system(self._spec.system)._packed(trial.experiment.spec):
+                file.touch(0o600)
+                file.write_bytes(content)
+            self._packed[key] = ["--packed", str(file)] if content else []
+        return self._packed[key]
 
     async def _write_drills(self) -> None:
         """Store the drills that have not run yet. That takes seconds, so the first labs are started before."""
@@ -338,6 +387,29 @@ class Assessor:
         return replace(assessment, findings=findings, recommendation=with_changes(assessment.recommendation))
 
 
+@dataclass(frozen=True, slots=True)
+class _Share:
+    """Some of an executor's places."""
+
+    executor: Executor
+    places: int
+
+    async def run(self, words: Sequence[str]) -> RunEnd:
+        return await self.executor.run(words)
+
+
+async def _more_places(labs: Executor, taken: float) -> None:
+    """Return once a place is free."""
+    while True:
+        await asyncio.sleep(_POLL_S)
+        if labs.places > taken:
+            return
+
+
+def _clock(seconds: float) -> str:
+    return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
+
+
 async def _ended(tasks: set[asyncio.Task[None]]) -> None:
     """Wait until cancelled runs have removed their labs, even if Ctrl-C comes meanwhile."""
     try:
@@ -373,6 +445,8 @@ def _described(spec: ClusterSpec) -> str:
 
 def _remove_secrets(store: Path) -> None:
     """Rewrite the stored cluster and drills without the secrets that the runs needed."""
+    for path in store.glob("*.packed"):
+        path.unlink()
     for path in (*store.glob("*.yaml"), *store.glob("drills/*.yaml")):
         with contextlib.suppress(ConfigError, OSError):
             if secrets_in(document := read_document(path).data):

@@ -45,6 +45,7 @@ class Trial:
     outcomes: list[RunOutcome] = field(default_factory=list)
     is_running: bool = False
     file: str = ""
+    _started_ns: int = field(default=0, init=False)
 
     @property
     def is_complete(self) -> bool:

@@ -61,8 +61,8 @@ class DaskExecutor:
             if self._client.status != "running" or isinstance(error, CancelledError):
                 raise UnavailableError("lost the connection to the Dask scheduler", hint=_RESUME) from error
             return RunEnd(HarnessError.exit_code, {"error": {"message": f"the Dask worker failed: {error}"}})
-        if not packed:
-            return end
+        if not packed:  # the worker has removed the store of a run that passed
+            return replace(end, document={**end.document, "store": None}) if "store" in end.document else end
         store = self._stores / key / Path(end.document["store"]).name
         zipfile.ZipFile(io.BytesIO(packed)).extractall(store)
         return replace(end, document={**end.document, "store": str(store)})
@@ -142,7 +142,7 @@ async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunE
     folder = Path(worker.local_directory, key)  # Dask removes it after a worker that was killed
     copies = {word: folder / str(number) / Path(word).name for number, word in enumerate(files)}
     for word, copy in copies.items():
-        copy.parent.mkdir(parents=True)
+        copy.parent.mkdir(mode=0o700, parents=True)  # the file may hold passwords
         copy.write_bytes(files[word])
     run = asyncio.create_task(LocalExecutor(1, folder).run([str(copies.get(word, word)) for word in words]))
     try:

@@ -22,6 +22,7 @@ from outlast.checkers.too_busy import WANTED_SHARE_MAX
 from outlast.clock import now_ns, seconds_until
 from outlast.clusters.removal import sweep
 from outlast.errors import UnavailableError
+from outlast.experiments.campaigns import _capacity
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.hosts.agent.syscalls import die_with_parent
 from outlast.hosts.state import RUNS
@@ -74,7 +75,7 @@ class LocalExecutor:
 
     def __init__(self, places: int | None, stores: Path, per_core: int = 1) -> None:
         self._least, self._most = (places, places) if places else (1, _places_by_memory())
-        self.places = places or min(per_core * len(os.sched_getaffinity(0)), self._most)
+        self.places = places or min(max(1, int(per_core * _capacity.cores())), self._most)
         self._stores = stores
         self._running = 0
         self._start_ns = 0
@@ -120,7 +121,7 @@ class LocalExecutor:
 
     async def _wait_for_turn(self) -> None:
         """Keep bring-ups apart, and with them the failovers that follow."""
-        cores = len(os.sched_getaffinity(0))
+        cores = _capacity.cores()
         gap_ns = int(START_GAP_S * NS_PER_S / cores) if self.places > cores and self._running > 1 else 0
         self._start_ns = max(now_ns(), self._start_ns + gap_ns)
         await asyncio.sleep(seconds_until(self._start_ns))
@@ -173,12 +174,8 @@ async def together(works: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
 
 
 def _places_by_memory() -> int:
-    """Return how many labs fit into this machine's free memory; at least one. Source: proc_meminfo(5)."""
-    with contextlib.suppress(OSError, StopIteration):
-        lines = Path("/proc/meminfo").read_text().splitlines()
-        free = next(int(line.split()[1]) * 1024 for line in lines if line.startswith("MemAvailable:"))
-        return max(1, free // LAB_BYTES)
-    return 1
+    """Return how many labs fit into the free memory; at least one."""
+    return max(1, _capacity.free_bytes() // LAB_BYTES)
 
 
 def _document(out: bytes, folder: Path) -> dict[str, Any] | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 from pathlib import Path
 
 from outlast.errors import HostError
@@ -66,6 +67,10 @@ class NetnsHost(AgentHost):
         with contextlib.nullcontext() if self.disk is None else self.disk.at_full_speed():
             await ask(self.lab_folder / INIT_SOCKET, {"op": "host_off", "name": self.name})
         self._is_on = False
+
+    async def _preload(self, modules: Sequence[str]) -> None:
+        """Import modules in the host's init, for the functions that it starts later."""
+        await ask(self.folder / INIT_SOCKET, {"op": "preload", "modules": list(modules)})
 
     async def plug(self, plugged: bool) -> None:
         """Plug the cable in, or pull it, at the bridge's side: the host itself sees its link go."""

@@ -168,6 +168,7 @@ class NetnsLab(AgentLab[NetnsHost]):
             "-m",
             "outlast.hosts.netns.launch",
             str(self.folder),
+            env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},  # an init may import numpy, and forks afterwards
             stdin=reader,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,

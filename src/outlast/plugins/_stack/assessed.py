@@ -26,15 +26,11 @@ async def read_assessed(
     *,
     format_: str | None = None,
     translate: bool = False,
-    is_distributed: bool = False,
 ) -> AssessedCluster:
-    """Return the cluster to assess. Raises as ``read_subject`` does.
-
-    is_distributed: whether the labs run on workers, which may not have the files.
-    """
+    """Return the cluster to assess. Raises as ``read_subject`` does."""
     is_directory, reason = len(sources) == 1 and has_hosts(sources[0]), ""
     if not translate and (is_directory or _are_own_files(sources)):
-        reason = _translation_reason(sources, options, {"--format": format_, "--executor": is_distributed})
+        reason = _translation_reason(sources, options, format_)
         if reason and is_directory:
             raise ConfigError(reason, file=sources[0], hint="omit it, or add --translate")
         if not reason:
@@ -64,13 +60,13 @@ def _are_own_files(sources: Sequence[str]) -> bool:
     return not (len(sources) == 1 and is_described(sources[0])) and holds_own_files(sources)
 
 
-def _translation_reason(sources: Sequence[str], options: ImportOptions, flags: Mapping[str, object]) -> str:
+def _translation_reason(sources: Sequence[str], options: ImportOptions, format_: str | None) -> str:
     """Return why only a translation can do what the user asks, or ""."""
     stated = {
         "--system": options.system,
         "--nodes": options.nodes,
         "--cluster": options.cluster,
-        **flags,
+        "--format": format_,
     }
     keys = (parse_override(text).path[0] for text in options.settings)
     named = [name for name, value in stated.items() if value]

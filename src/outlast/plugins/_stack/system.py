@@ -21,6 +21,7 @@ from outlast.plugins._stack.facts import logins, version_of
 from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
+from outlast.plugins._stack.known_stacks import packed
 from outlast.plugins._stack.model import HostFile, Stack
 from outlast.plugins._stack.passwords import fill_passwords
 from outlast.plugins._stack.reader import known_stack, stack_of
@@ -144,6 +145,9 @@ class AsWrittenSystem(System[StackCluster]):
 
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         return with_fix(spec, settings)
+
+    def _packed(self, spec: ClusterSpec) -> bytes:
+        return packed(known_stack(spec))
 
     def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
         return model_of(spec) or spec

@@ -1,0 +1,73 @@
+"""Shows an assessment's progress: one table on a terminal, and a line for each event elsewhere."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Sequence
+from typing import Final
+
+from rich.console import Group
+from rich.live import Live
+from rich.table import Column, Table
+
+from outlast.cli.console import ERR
+from outlast.cli.output import MANNER
+from outlast.experiments.assess._status import TrialStatus
+from outlast.experiments.assess.assessor import Assessor
+from outlast.experiments.campaigns.executor import Executor
+from outlast.report.literal import literal_text
+from outlast.systems.wait import stop_polling
+
+_STYLES: Final = {"running": "cyan", "found": "red", "unknown": "yellow", "passed": "green", "queued": "dim"}
+"""In the order in which rows are kept on a short terminal."""
+_REFRESH_S: Final = 1.0
+
+
+class AssessProgress:
+    """Receives an assessment's messages."""
+
+    def __init__(self) -> None:
+        self._has_table = False
+
+    def __call__(self, message: str) -> None:
+        if not self._has_table:
+            ERR.print(literal_text(f"assess: {message}"))
+
+    @contextlib.asynccontextmanager
+    async def table(self, assessor: Assessor, labs: Executor) -> AsyncIterator[None]:
+        """On a terminal, show the table in place of the messages for the length of a with block."""
+        if MANNER.quiet or MANNER.as_json or not ERR.is_interactive:
+            yield
+            return
+
+        async def refresh(live: Live) -> None:
+            while True:
+                live.update(drawn(assessor._headline(), assessor._statuses(labs), ERR.height), refresh=True)
+                await asyncio.sleep(_REFRESH_S)
+
+        self._has_table = True
+        with Live(console=ERR, auto_refresh=False, transient=True, redirect_stdout=False) as live:
+            task = asyncio.create_task(refresh(live))
+            try:
+                yield
+            finally:
+                await stop_polling(task)
+
+
+def drawn(headline: str, rows: Sequence[TrialStatus], height: int) -> Group:
+    """Return the table, in fewer lines than the terminal has."""
+    kept = sorted(rows, key=lambda row: list(_STYLES).index(row.state))[: max(1, height - 4)]
+    table = Table(
+        Column("State", no_wrap=True, min_width=14, max_width=24),
+        Column("Left", no_wrap=True, justify="right", min_width=5),
+        Column("Failure", no_wrap=True, ratio=1),
+        box=None,
+        pad_edge=False,
+        expand=True,
+    )
+    for row in (row for row in rows if row in kept):
+        left = "" if row.left_s is None else f"{row.left_s:.0f} s" if row.left_s >= 1 else "?"
+        table.add_row(row.text, left, literal_text(row.label), style=_STYLES[row.state])
+    hidden = [f"and {len(rows) - len(kept)} more"] * (len(rows) > len(kept))
+    return Group(literal_text(f"assess: {headline}"), table, *hidden)

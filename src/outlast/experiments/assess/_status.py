@@ -1,0 +1,47 @@
+"""The state of each failure while an assessment runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from outlast.clock import now_ns, seconds_between
+from outlast.experiments.assess._local_labs import LocalLabs
+from outlast.experiments.assess.cases import FailureCase, Trial, settings_text
+from outlast.experiments.assess.schedule import Estimates
+from outlast.experiments.campaigns.executor import Executor
+
+
+@dataclass(frozen=True, slots=True)
+class TrialStatus:
+    """One row of the live table. text: the state in words. left_s: an estimate, while it runs."""
+
+    label: str
+    state: Literal["queued", "running", "passed", "found", "unknown"]
+    text: str
+    left_s: float | None = None
+
+
+def label_of(trial: Trial) -> str:
+    """Return a trial's failure, and the fix that it tries."""
+    return trial.experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
+
+
+def statuses(cases: Sequence[FailureCase], estimates: Estimates, labs: Executor) -> Iterator[TrialStatus]:
+    """Yield a row for each standard failure, and for each fix and suspect that has started."""
+    for case in cases:
+        for trial in (case.first, *(one for one in case._trials.values() if isinstance(one, Trial))):
+            label = label_of(trial)
+            if trial.is_running:
+                phase = labs.phase(trial.file) if isinstance(labs, LocalLabs) else None
+                left_s = estimates.of(trial.experiment) - seconds_between(trial._started_ns, now_ns())
+                yield TrialStatus(label, "running", phase or "running", max(0.0, left_s))
+            elif kinds := dict.fromkeys(kind for outcome in trial.outcomes for kind in outcome.found):
+                yield TrialStatus(label, "found", ", ".join(kind.replace("_", " ") for kind in kinds))
+            elif trial.is_complete:
+                yield TrialStatus(label, "passed", "passed")
+            elif trial.outcomes:
+                yield TrialStatus(label, "unknown", "no verdict")
+            elif trial is case.first and case.suspicion is None:
+                yield TrialStatus(label, "queued", "queued")
