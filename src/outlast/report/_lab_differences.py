@@ -16,7 +16,7 @@ _BRIEF_MAX: Final = 10
 
 
 def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: bool = False) -> None:
-    """Add the decisive differences. brief: leave the end of a long list to the full report."""
+    """Add the differences. brief: leave the harmless ones, and the end of a long list, to the full report."""
     lines = described(differences)
     if brief and len(lines) > _BRIEF_MAX + 1:
         lines[_BRIEF_MAX:] = [f"and {len(lines) - _BRIEF_MAX} more; see the full report"]
@@ -24,6 +24,10 @@ def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: 
         out.heading("Differences from your files that can change the result")
     for line in lines:
         out.prose(line, lead=("   - ", "yellow"))
+    if not brief and (others := described(differences, decisive=False)):
+        out.heading("What else the lab supplied or changed")
+        for line in others:
+            out.prose(line, lead=("   - ", "dim"))
 
 
 def junit_properties(differences: Sequence[LabDifference]) -> dict[str, str]:

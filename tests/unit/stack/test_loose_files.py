@@ -366,3 +366,17 @@ def test_live_settings_are_never_ignored_for_their_name(tmp_path: Path) -> None:
     assert decisive(read_directory(str(tmp_path / "hosts"))) == [
         ("live.out", None, "this file is in no host's directory")
     ]
+
+
+def test_a_node_in_a_text_file_is_placed(tmp_path: Path) -> None:
+    other = node("tags: {nofailover: true}\n", host="192.0.2.7")
+    stack = placed(tmp_path, {"p.yml": node(), "q.txt": other, "haproxy.cfg.txt": HAPROXY})
+    assert stack.hosts[1].text(CONFIG) == other
+    assert len(hosts_of(stack, "haproxy")) == 1
+
+
+def test_a_password_that_yaml_takes_for_a_tag_is_refused_unseen(tmp_path: Path) -> None:
+    (tmp_path / "p.yml").write_text(node("  authentication:\n    superuser:\n      password: !Secret77\n"))
+    with pytest.raises(ConfigError, match=r"p.yml:9.*starts with !") as refused:
+        read_stack([str(tmp_path)])
+    assert "Secret" not in str(refused.value)

@@ -8,11 +8,12 @@ from dataclasses import replace
 from outlast.config.document import Document, Place
 from outlast.config.loader import PRESETS, _clusters
 from outlast.config.overrides import parse_override
+from outlast.history._lab_differences import described
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins._stack.loose import holds_own_files
 from outlast.plugins._stack.reader import read_stack
-from outlast.plugins._stack.section import SETTABLE, SYSTEM
+from outlast.plugins._stack.section import SETTABLE, SYSTEM, facts_of
 from outlast.plugins._stack.translation import translation_of
 from outlast.plugins.postgres.assessed.arguments import attached_by, is_described
 from outlast.plugins.postgres.assessed.subject import AssessedCluster, read_subject
@@ -52,6 +53,14 @@ async def read_assessed(
         return _as_written(subject.spec, sources)
     warnings = [f"your files are translated instead of run as written: {reason}"] if reason else []
     return replace(subject, warnings=(*warnings, *subject.warnings))
+
+
+def assumptions(spec: ClusterSpec) -> list[str]:
+    """Return where clients connect and what the lab supplies, if the files run as written."""
+    if spec.system != SYSTEM:
+        return []
+    entry = f"clients connect to {facts_of(spec)['entry']} (see the setting stack.entry)"
+    return [entry, *described(spec.differences, decisive=False)]
 
 
 def _are_own_files(sources: Sequence[str]) -> bool:

@@ -84,6 +84,7 @@ class Installation:
         await _together(self._start(host, "pgpool") for host in everyone)
         await self._wait(self._unhealthy, "the cluster to become healthy", self._nodes)
         await _together(map(self._copy_data_files, self._nodes[1:]))
+        await self._pause(first)
         await self._start_pgpool()
         self._progress(
             f"clients connect to {cluster.facts['entry']} as {cluster.spec.user} (see the setting stack.entry)"
@@ -146,10 +147,17 @@ class Installation:
             return
         if live:
             edit = ("patronictl", "-c", facts["config"], "edit-config", "--force", "--replace", "-")
-            await self._command(host, live.origin, *edit, stdin=live.content)
+            await self._command(host, live.origin, *edit, "--set", "pause=null", stdin=live.content)
         if await self._copy_data_files(host) or live:
             await self._command(host, "the restart", "systemctl", "restart", facts["units"]["patroni"])
             await self._wait(self._no_primary, f"{host.name} to restart with its current settings", [host])
+
+    async def _pause(self, host: StackHost) -> None:
+        """Turn on production's maintenance mode last, because a paused Patroni creates no standby."""
+        if (live := self._stack.live_settings) and is_on(dynamic_settings(self._stack).get("pause")):
+            self._progress(f"pausing Patroni, as {live.origin} says")
+            config = self._cluster.facts["hosts"][host.name]["config"]
+            await self._command(host, live.origin, "patronictl", "-c", config, "pause", "--wait")
 
     async def _copy_data_files(self, host: StackHost) -> bool:
         """Put a node's own files into its new data directory and reload. Return whether it has any."""

@@ -40,10 +40,13 @@ def remember(known: KnownStack, *, watches_files: bool = True) -> None:
         del _known[next(iter(_known))]
 
 
-def recall(paths: Sequence[str], patch: Mapping[str, str]) -> KnownStack | None:
-    """Return a copy of what was last read from some files, unless they have changed."""
+def recall(paths: Sequence[str], patch: Mapping[str, str], *, digest: str = "") -> KnownStack | None:
+    """Return a copy of what was last read from some files, if it has the digest or they have not changed."""
     known, stamps = _known.get(_key(paths, patch), (None, {}))
-    return deepcopy(known) if all(_stamp(path) == stamp for path, stamp in stamps.items()) else None
+    is_wanted = known is not None and known.document["stack"]["digest"] == digest
+    return (
+        deepcopy(known) if is_wanted or all(_stamp(path) == stamp for path, stamp in stamps.items()) else None
+    )
 
 
 def packed(known: KnownStack) -> bytes:

@@ -38,6 +38,10 @@ _PRELOADED: Final = re.compile(
 )
 _TABLES: Final = ("alternatives", "ld.so.cache", "protocols", "services", "os-release", "iproute2", "java-*")
 _PATRONI: Final = """\
+import yaml
+usual, yaml.SafeLoader = yaml.SafeLoader, getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+import patroni.postgresql  # a third of Patroni's start goes to parsing its own list of PostgreSQL's parameters
+yaml.SafeLoader = usual
 if __name__ == "__main__":
     from patroni.watchdog import linux
     linux.LinuxWatchdogDevice = linux.TestingWatchdogDevice  # the device is a pipe

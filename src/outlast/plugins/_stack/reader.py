@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any, Final
+
+from ruamel.yaml import YAML
+from ruamel.yaml.error import YAMLError
 
 from outlast.config.document import Document
 from outlast.config.validate import validate
@@ -34,8 +38,9 @@ _NOT_SHOWN: Final = (
 
 
 def stack_of(spec: ClusterSpec) -> Stack:
-    """Return a cluster's hosts. Raises ConfigError."""
-    return known_stack(spec).stack
+    """Return a cluster's hosts as they were when it was read. Raises ConfigError."""
+    known = recall(facts_of(spec)["files"], facts_of(spec)["patch"], digest=facts_of(spec)["digest"])
+    return (known or known_stack(spec)).stack
 
 
 def known_stack(spec: ClusterSpec) -> KnownStack:
@@ -64,12 +69,27 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
         )
     if not running(stack, "patroni"):
         supply_first_boots(stack)
+    _refuse_tags(stack)
     note_units(stack)
     _set_data_files_aside(stack)
     _supply_watchdogs(stack)
     _note_virtual_addresses(stack)
     stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
     return stack
+
+
+def _refuse_tags(stack: Stack) -> None:
+    """Patroni would exit with an error that quotes the value, which is usually a password."""
+    for source in (one.host.source(one.config) for one in running(stack, "patroni")):
+        with contextlib.suppress(YAMLError):
+            for event in YAML(typ="safe", pure=True).parse(source.text) if "!" in source.text else ():
+                if re.match("!.", getattr(event, "tag", None) or ""):
+                    raise ConfigError(
+                        "Patroni cannot read a value that starts with !",
+                        file=source.file,
+                        line=event.start_mark.line + 1,
+                        hint="put the value in quotes",
+                    )
 
 
 def _set_data_files_aside(stack: Stack) -> None:

@@ -71,7 +71,7 @@ class AsWrittenSystem(System[StackCluster]):
         written, stated = to_document(ClusterSpec(**known_stack(spec).document)), to_document(spec)
         own = dict(written.pop("stack"))  # type: ignore[arg-type]
         if own["digest"] != facts.get("digest"):
-            return f"{facts['files'][0]} has changed since it was read; run the command again"
+            return f"{facts['files'][0]} has changed since it was read; run outlast assess or drill on the files again"
         changed = [key for key, value in written.items() if key not in SETTABLE and stated[key] != value]
         changed += [
             f"stack.{key}" for key, value in facts.items() if key != "entry" and own.get(key) != value

@@ -347,6 +347,18 @@ rules:
         unless: {watchdog: 'on'}
     permanent: true
 
+  - id: maintenance-mode
+    explains: [outage, no-failover]
+    cause: Patroni is paused (maintenance mode), so it does not fail over; {outcome}.
+    when:
+      - {log: patroni, node: other, match: 'PAUSE: no action\. I am \([^)]*\)$'}
+    unless:
+      - *promotion
+    remedy:
+      - text: Run patronictl resume once the maintenance has ended.
+        risk: Patroni then starts, promotes or demotes servers that were changed by hand.
+    permanent: true
+
   - id: back-within-ttl
     explains: [outage, no-failover]
     facts: [same-primary]

@@ -190,6 +190,16 @@ rules:
       - text: Lower repmgr.child_nodes_disconnect_timeout.
         risk: A brief restart of the standbys can then stop a healthy primary.
 
+  - id: follow-command-invalid
+    explains: [node-behind]
+    cause: '{node} did not follow the new primary, because repmgr rejected the arguments in its follow_command.'
+    when:
+      - {log: repmgrd, node: subject, match: 'attempting to follow new primary'}
+      - {log: repmgrd, node: subject, match: 'command line errors were encountered'}
+    quote:
+      - {log: repmgrd, node: subject, match: 'unknown repmgr action'}
+    permanent: true
+
   - id: timeline-forked
     explains: [node-behind]
     cause: '{node} has WAL that the new primary never received, so it cannot follow the new timeline.'

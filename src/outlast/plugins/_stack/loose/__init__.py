@@ -24,7 +24,9 @@ _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": 
 _TOOLING: Final = re.compile(
     r"(vagrant|docker|make|jenkins)file.*|.*\.(png|zip|gz|docx|pptx|xlsx|rpm|deb)|ansible\.cfg|.*\.(sql|tf|tfvars|csv|drawio|repo|list)"
 )
-_MAIN_FILE: Final = re.compile(r"patroni|repmgr|pgpool|haproxy|pgbouncer|keepalived|vip-manager|etcd|pg_hba")
+_MAIN_FILE: Final = re.compile(
+    r"patroni|repmgr|pgpool|haproxy|pgbouncer|keepalived|vip-manager|etcd|pg_hba|\d\.ya?ml$"
+)
 _INSTALLS: Final = re.compile(r"\b(apt(-get)?|yum|dnf|zypper|pip3?)( +-\S+)* +install\b")
 _CHANGES_CLUSTER: Final = re.compile(
     r"edit-config|PATCH\b.*/config|(?i:alter system|set +synchronous_commit)|crontab|/etc/cron|vrrp_instance|softdog"

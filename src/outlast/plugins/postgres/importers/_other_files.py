@@ -16,7 +16,8 @@ from outlast.plugins.postgres.importers.draft import Draft
 
 _ENTRIES_MAX: Final = 5000
 _COMPOSE_FILE: Final = re.compile(r"(docker-)?compose\.ya?ml")
-_READABLE: Final = ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini", ".env", ".service", ".txt", ".out")
+_TEXT: Final = (".txt", ".out", ".log")
+_READABLE: Final = ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini", ".env", ".service", *_TEXT)
 _NOT_CONFIGURATION: Final = re.compile(
     r"(readme|license|licence|notice|changelog).*|.*~"
     r"|.*\.(md|rst|txt|html|xml|pdf|png|jpe?g|gif|svg|log|out|err|bak|old|orig|rej|patch|diff|sample|example|dpkg-\w+)"
@@ -61,14 +62,21 @@ def format_of(file: str) -> str | None:
 
 
 def is_document(path: Path) -> bool:
-    """Return whether a file in a directory is no configuration. A saved ``patronictl show-config`` is one."""
+    """Return whether a file in a directory is no configuration. A text file that an importer recognises is one."""
     if not _NOT_CONFIGURATION.fullmatch(path.name.lower()):
         return False
-    if path.suffix.lower() not in (".txt", ".out") or _NOT_CONFIGURATION.fullmatch(path.stem.lower()):
+    if (
+        path.suffix.lower() not in _TEXT
+        or _NOT_CONFIGURATION.fullmatch(path.stem.lower())
+        or path.is_symlink()
+    ):
         return True
     if Path(path.stem).suffix in (".yml", ".yaml", ".conf", ".cfg", ".ini"):
         return path.with_suffix("").exists()
-    return path.is_symlink() or format_of(str(path)) != "patronictl"
+    kind = format_of(str(path))
+    return (
+        kind is None if path.suffix.lower() == ".txt" else kind != "patronictl"
+    )  # a log may quote other files
 
 
 def find_files(arguments: Sequence[str]) -> FoundFiles:

@@ -98,6 +98,19 @@ rules:
         unless: {pgbouncer.server_login_retry: '0(\.\d+)?|1(\.0+)?'}
     timer: pgbouncer.server_login_retry
 
+  - id: virtual-ip-on-standby
+    explains: [outage]
+    facts: [slow-route]
+    cause: keepalived gave the virtual IP to {node}, which had become a standby, and writes reached a read-only server; {outcome}.
+    when:
+      - {log: client, at: second-half, match: 'in a read-only transaction'}
+      - {log: keepalived, node: subject, at: second-half, match: 'Entering MASTER STATE'}
+    remedy:
+      - text: If the virtual IP leads to the local server, check that keepalived's track_script succeeds only on the primary.
+        risk: No host has the address while there is no primary.
+    permanent: true
+    permanent_after_s: 10
+
   - id: pooler-kept-sessions
     explains: [outage]
     facts: [slow-route]
