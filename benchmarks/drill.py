@@ -6,31 +6,44 @@ its exit. CPU time is the whole machine's, so keep the machine quiet. Each figur
 
 from __future__ import annotations
 
+import contextlib
 import json
-import shutil
+import os
 import statistics
 import subprocess
 import sys
+import tempfile
+import time
+from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
+
+import psutil
 
 from benchmarks.case import Case
 from benchmarks.machine import clocks
 from outlast.errors import HarnessError
+from outlast.history.live import read_live
+from outlast.hosts import state
 from outlast.pace import scaled
 
 ARGUMENTS: Final = ("drill", "primary-power-off", "--profile", "fast", "--json")
 RUNS: Final = 3
 TIMEOUT_S: Final = 180.0
+SAMPLE_S: Final = 0.25
+OWN_NAMES: Final = ("python", "lab:", "lab-", "host:", "load:")
 
 
 @dataclass(frozen=True, slots=True)
 class DrillCost:
-    """One run, in seconds."""
+    """One run. own_s: the CPU time of Outlast's processes. waiting_cores: the machine's load until the promotion."""
 
     cpu_s: float
     wall_s: float
     outage_s: float
+    own_s: float = 0.0
+    waiting_cores: float = 0.0
 
 
 def cases(runs: int = RUNS) -> list[Case]:
@@ -38,6 +51,12 @@ def cases(runs: int = RUNS) -> list[Case]:
     costs = [_run() for _ in range(runs)]
     return [
         Case("total CPU time of the machine", statistics.median(cost.cpu_s for cost in costs), "s"),
+        Case("Outlast's own share", statistics.median(100 * cost.own_s / cost.cpu_s for cost in costs), "%"),
+        Case(
+            "waiting for the failover",
+            statistics.median(100 * cost.waiting_cores for cost in costs),
+            "% of a core",
+        ),
         Case(
             "wall time excluding the outage",
             statistics.median(cost.wall_s - cost.outage_s for cost in costs),
@@ -50,14 +69,41 @@ def cases(runs: int = RUNS) -> list[Case]:
 def _run() -> DrillCost:
     """Run the drill once. Raises HarnessError unless it passes: the cost of another run would mean nothing."""
     command = [sys.executable, "-c", "from outlast.cli.main import main; main()", *ARGUMENTS]
-    before = clocks()
-    done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(TIMEOUT_S), check=False)
-    wall_s, cpu_s, _own_s = (now - then for now, then in zip(clocks(), before, strict=True))
-    if done.returncode != 0:
-        shown = " ".join(ARGUMENTS[:-1])
-        raise HarnessError(
-            f"the drill exited with status {done.returncode}", hint=f"run outlast {shown} to see why"
-        )
-    report = json.loads(done.stdout)
-    shutil.rmtree(report["store"])
-    return DrillCost(cpu_s, wall_s, report["outage_s"])
+    with tempfile.TemporaryDirectory() as runs, tempfile.TemporaryFile() as out:
+        others, before = set(psutil.pids()), clocks()
+        own_s: dict[int, float] = {}
+        waiting: list[tuple[float, float, float]] = []
+        with subprocess.Popen(
+            command, stdout=out, stderr=subprocess.DEVNULL, env={**os.environ, state.RUNS: runs}
+        ) as drill:
+            while drill.poll() is None:
+                time.sleep(SAMPLE_S)
+                own_s.update(_own_processes(others))
+                if any(live and live.faults_active for live in map(read_live, Path(runs).glob("*/"))):
+                    waiting.append(clocks())
+                if time.monotonic() > before[0] + scaled(TIMEOUT_S):
+                    drill.kill()
+        wall_s, cpu_s = _used(before, clocks())
+        if drill.returncode != 0:
+            shown = " ".join(ARGUMENTS[:-1])
+            raise HarnessError(
+                f"the drill exited with status {drill.returncode}", hint=f"run outlast {shown} to see why"
+            )
+        out.seek(0)
+        waited_s, busy_s = _used(waiting[0], waiting[-1])
+        return DrillCost(cpu_s, wall_s, json.load(out)["outage_s"], sum(own_s.values()), busy_s / waited_s)
+
+
+def _used(before: tuple[float, float, float], after: tuple[float, float, float]) -> tuple[float, float]:
+    """Return the wall time, and the machine's CPU time without that of this benchmark."""
+    wall_s, cpu_s, sampling_s = (now - then for now, then in zip(after, before, strict=True))
+    return wall_s, cpu_s - sampling_s
+
+
+def _own_processes(others: set[int]) -> Iterator[tuple[int, float]]:
+    """Yield the CPU time so far of each new Python process that is not Patroni's."""
+    for pid in set(psutil.pids()) - others:
+        with contextlib.suppress(psutil.Error):
+            process = psutil.Process(pid)
+            if process.name().startswith(OWN_NAMES) and "multiprocessing" not in " ".join(process.cmdline()):
+                yield pid, sum(process.cpu_times()[:2])

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import re
+import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -39,14 +42,20 @@ class Fleet:
     address: str = ""
     processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
-    def start(self, *words: str) -> None:
+    def start(self, *words: str, state: str = "") -> None:
         argv = [sys.executable, "-m", "dask", *words, "--host", "127.0.0.1", "--no-dashboard"]
-        env = {**os.environ, "OUTLAST_STATE": str(self.folder), "DASK_TEMPORARY_DIRECTORY": str(self.folder)}
+        env = {
+            **os.environ,
+            "OUTLAST_STATE": str(self.folder / state),
+            "DASK_TEMPORARY_DIRECTORY": str(self.folder),
+        }
         self.processes.append(subprocess.Popen([*argv, "--dashboard-address", "127.0.0.1:0"], env=env))
 
-    def add_workers(self, count: int) -> None:
-        for _ in range(count):
-            self.start("worker", self.address, "--no-nanny", "--resources", "labs=1")
+    def add_workers(self, count: int, *, apart: bool = False) -> None:
+        for number in range(count):
+            self.start(
+                "worker", self.address, "--no-nanny", "--resources", "labs=1", state=str(number) * apart
+            )
         with Client(self.address, timeout=scaled(30)) as client:
             client.wait_for_workers(count, timeout=scaled(30))
 
@@ -103,6 +112,40 @@ def test_a_simulated_search_finds_the_same_on_a_worker_as_here(fleet: Fleet) -> 
     fleet.add_workers(1)
     assert suspects("--executor", fleet.address.replace("tcp", "dask")) == suspects()
     assert [*fleet.folder.rglob("outlast-*")] == []
+
+
+@pytest.mark.timeout(600)
+def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: Path) -> None:
+    files = shutil.copytree(Path(__file__).parents[2] / "benchmarks/sound_cluster", tmp_path / "files")
+    (files / "haproxy.cfg").unlink()
+    fleet.add_workers(2, apart=True)
+    words = (
+        "assess",
+        str(files),
+        "--executor",
+        fleet.address.replace("tcp", "dask"),
+        "--no-simulate",
+        "--json",
+    )
+    with (
+        (log := tmp_path / "log").open("w") as errors,
+        subprocess.Popen(command(*words), stdout=subprocess.PIPE, stderr=errors) as running,
+    ):
+        try:
+            until(lambda: [*runs_folder().glob("*/*.packed")], "the files to be packed", 60)
+            shutil.rmtree(files)
+            until(lambda: len({lab.parent for lab in fleet.folder.glob("[01]/labs/*")}) == 2, "two labs", 60)
+            until(
+                lambda: len(re.findall("passed:|found:|no verdict:", log.read_text())) > 1, "two results", 200
+            )
+            running.send_signal(signal.SIGINT)
+            result = json.loads(running.communicate(timeout=scaled(60))[0])
+        finally:
+            running.kill()
+    assert "as-written" in result["cluster"]
+    assert {one["acked_lost"] for one in result["tested"] if one["acked"]} == {0}, log.read_text()
+    until(lambda: not [*fleet.folder.glob("[01]/labs/*")], "the labs to be removed", 60)
+    until(lambda: not [*tmp_path.rglob("*.packed")], "the copies to be removed")
 
 
 @pytest.mark.slow

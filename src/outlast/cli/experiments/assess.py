@@ -34,7 +34,7 @@ from outlast.experiments.assess._local_labs import local_labs
 from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Assessor, with_programs
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.hosts.state import new_run_folder
-from outlast.plugins._stack.assessed import read_assessed
+from outlast.plugins._stack.assessed import assumptions, read_assessed
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.html.write import check_page_file
 
@@ -158,6 +158,8 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         for warning in subject.warnings:
             warn(warning)  # now, while stopping to correct the input still saves ten minutes
         warn_of_differences([subject.spec])
+        for line in assumptions(subject.spec):
+            progress(line)
         store = new_run_folder("assess")
         labs = executor_for(store / "runs")
         async with progress.table(assessor, labs):

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 CHECKOUT: Final = Path(outlast.__file__).parents[2]
 BENCHES: Final = (
+    "assess",
     "bringup",
     "campaign",
     "check",
@@ -59,7 +60,7 @@ BENCHES: Final = (
 def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Benchmark Outlast, and compare it with a similar tool if one exists.
 
-    NAME: bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
+    NAME: assess, bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
     kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report,
     search, simulation, soak or tls.
     """

@@ -24,18 +24,22 @@ class LabPhase(StrEnum):
     """What a run is doing."""
 
     STARTING = "starting"
+    RESTARTING = "restarting"
     FAULT = "fault injected"
     RECOVERING = "recovering"
     WATCHING = "observing"
 
 
 CORES: Final = {
-    LabPhase.STARTING: 0.75,
-    LabPhase.FAULT: 0.2,
-    LabPhase.RECOVERING: 0.5,
-    LabPhase.WATCHING: 0.25,
+    LabPhase.STARTING: 1.05,
+    LabPhase.RESTARTING: 1.0,
+    LabPhase.FAULT: 0.15,
+    LabPhase.RECOVERING: 0.35,
+    LabPhase.WATCHING: 0.2,
 }
-"""What a lab of three Patroni nodes uses on average in each phase."""
+"""What is reserved for a lab in each phase."""
+RESTART_S: Final = 4.0
+"""After a crash, downtime depends on CPU time and not on a timeout. It gets a core to itself for this long."""
 RECOVERY_S: Final = 10.0
 """After a fault is healed, a node is busy for about this long. A cluster that takes longer is mostly waiting."""
 BACK_OFF: Final = 0.7
@@ -45,6 +49,8 @@ def phase_of(live: Live | None) -> LabPhase:
     """Return the phase of a run from what it has published."""
     if live is None or not live.faults:
         return LabPhase.STARTING
+    if any(one.fault == "process_kill" and live.elapsed_s < one.at_s + RESTART_S for one in live.faults):
+        return LabPhase.RESTARTING
     if live.faults_active:
         return LabPhase.FAULT
     healed_s = max(fault.healed_s or fault.end_s or 0.0 for fault in live.faults)

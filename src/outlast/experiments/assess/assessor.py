@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import json
 import math
 import shutil
 from collections.abc import Callable, Mapping, Sequence
@@ -12,15 +10,14 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_value, secrets_in
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.lifecycle import check_spec, provide_programs
 from outlast.clusters.lookup import lab_folder
 from outlast.config import ClusterSpec, load_cluster
-from outlast.config.document import read_document
-from outlast.config.writing import written, written_drill
+from outlast.config.writing import written
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
+from outlast.experiments.assess._drill_files import DrillFiles, remove_secrets
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
     FailureCase,
@@ -115,9 +112,8 @@ class Assessor:
         )
         self._proposals = suspects.Proposals(not_tested=[UntestedItem(suspects.WHAT, unsimulated)])
         self._activity = ""
-        self._packed: dict[tuple[str, ...], list[str]] = {}
         self._store = Path()
-        self._files = 0
+        self._files = DrillFiles(self._store)
         self._changes: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
         check_spec(spec)
@@ -153,10 +149,10 @@ class Assessor:
             try:
                 return await self._run(store, labs, simulations)
             finally:
-                _remove_secrets(store)
+                remove_secrets(store)
 
     async def _run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
-        self._store = store
+        self._store, self._files = store, DrillFiles(store)
         (store / "drills").mkdir()
         (store / "cluster.yaml").write_text(written(self._spec))
         ended: result.Ended
@@ -287,10 +283,12 @@ class Assessor:
     async def _run_trial(self, trial: Trial, labs: Executor) -> None:
         experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
         seed = self._request.seed + len(trial.outcomes)
-        self._write(trial)
+        self._files.write(trial)
         self._report(f"running{' again' if trial.outcomes else ''}: {label}")
         try:
-            end = await labs.run(["drill", trial.file, "--seed", str(seed), *self._packed_option(trial)])
+            end = await labs.run(
+                ["drill", trial.file, "--seed", str(seed), *self._files.packed_option(trial)]
+            )
         except (
             UnavailableError,
             ConfigError,
@@ -309,33 +307,12 @@ class Assessor:
         else:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
 
-    def _packed_option(self, trial: Trial) -> list[str]:
-        """Return the arguments that give a run the user's files, on any machine."""
-        if (key := setting_texts(trial.settings)) not in self._packed:
-            file = self._store / f"{len(self._packed)}.packed"
-            if content := system(self._spec.system)._packed(trial.experiment.spec):
-                file.touch(0o600)
-                file.write_bytes(content)
-            self._packed[key] = ["--packed", str(file)] if content else []
-        return self._packed[key]
-
     async def _write_drills(self) -> None:
         """Store the drills that have not run yet. That takes seconds, so the first labs are started before."""
         for case in self._cases:
             if not case.first.file:
-                self._write(case.first)
+                self._files.write(case.first)
                 await asyncio.sleep(0)
-
-    def _write(self, trial: Trial) -> None:
-        """Store a trial's drill with its cluster, so that the file alone reproduces the run."""
-        if trial.file:
-            return
-        experiment = trial.experiment
-        self._files += 1
-        name = f"{self._files:02}-{experiment.drill.name}{'-remedy' if trial.settings else ''}.yaml"
-        file = self._store / "drills" / name
-        file.write_text(written_drill(experiment.drill, experiment.spec))
-        trial.file = str(file)
 
     async def _checkpoint(self) -> None:
         """Store the findings so far, in case the process is killed. This also leaves no diff to make at the end."""
@@ -441,13 +418,3 @@ def _described(spec: ClusterSpec) -> str:
         *(["watchdog"] if spec.watchdog else []),
     ]
     return f"{spec.name}: {', '.join(parts)}"
-
-
-def _remove_secrets(store: Path) -> None:
-    """Rewrite the stored cluster and drills without the secrets that the runs needed."""
-    for path in store.glob("*.packed"):
-        path.unlink()
-    for path in (*store.glob("*.yaml"), *store.glob("drills/*.yaml")):
-        with contextlib.suppress(ConfigError, OSError):
-            if secrets_in(document := read_document(path).data):
-                path.write_text(json.dumps(redacted_value(document), indent=2))

@@ -1,0 +1,54 @@
+"""The files that an assessment hands to its runs."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from pathlib import Path
+
+from outlast._secrets import redacted_value, secrets_in
+from outlast.config.document import read_document
+from outlast.config.writing import written_drill
+from outlast.errors import ConfigError
+from outlast.experiments.assess.cases import Trial, setting_texts
+from outlast.systems.registry import system
+
+
+class DrillFiles:
+    """Writes them to an assessment's directory. They hold secrets until ``remove_secrets``."""
+
+    def __init__(self, store: Path) -> None:
+        self._store = store
+        self._count = 0
+        self._packed: dict[tuple[str, ...], list[str]] = {}
+
+    def write(self, trial: Trial) -> None:
+        """Store a trial's drill with its cluster, so that the file alone reproduces the run."""
+        if trial.file:
+            return
+        experiment = trial.experiment
+        self._count += 1
+        name = f"{self._count:02}-{experiment.drill.name}{'-remedy' if trial.settings else ''}.yaml"
+        file = self._store / "drills" / name
+        file.write_text(written_drill(experiment.drill, experiment.spec))
+        trial.file = str(file)
+
+    def packed_option(self, trial: Trial) -> list[str]:
+        """Return the arguments that give a run the user's files, on any machine. Raises ConfigError."""
+        if (key := setting_texts(trial.settings)) not in self._packed:
+            spec, file = trial.experiment.spec, self._store / f"{len(self._packed)}.packed"
+            if content := system(spec.system)._packed(spec):
+                file.touch(0o600)
+                file.write_bytes(content)
+            self._packed[key] = ["--packed", str(file)] if content else []
+        return self._packed[key]
+
+
+def remove_secrets(store: Path) -> None:
+    """Delete the copies of the user's files, and rewrite the cluster and the drills without their secrets."""
+    for path in store.glob("*.packed"):
+        path.unlink()
+    for path in (*store.glob("*.yaml"), *store.glob("drills/*.yaml")):
+        with contextlib.suppress(ConfigError, OSError):
+            if secrets_in(document := read_document(path).data):
+                path.write_text(json.dumps(redacted_value(document), indent=2))

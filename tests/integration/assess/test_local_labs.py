@@ -1,0 +1,112 @@
+"""How many labs an assessment starts, how it starts them, and what a terminal shows of them."""
+
+import asyncio
+import os
+from contextlib import closing
+
+import pytest
+from rich.console import Console
+
+from outlast.cli.experiments._assess_table import drawn
+from outlast.errors import UnavailableError
+from outlast.experiments.assess._local_labs import LabPhase, phase_of, room_for
+from outlast.experiments.assess._status import TrialStatus
+from outlast.experiments.campaigns import _capacity
+from outlast.experiments.campaigns._forked_runs import ForkServer
+from outlast.history.live import Live, LiveFault
+
+GIB = 1 << 30
+
+
+@pytest.mark.parametrize(
+    ("phases", "cores", "free", "room"),
+    [
+        ([], 0.5, 0, 1),
+        ([LabPhase.STARTING], 2, 20, 0),
+        ([LabPhase.RESTARTING], 2, 20, 0),
+        ([LabPhase.FAULT] * 5, 2, 20, 1),
+        ([LabPhase.RECOVERING] * 3, 2, 20, 0),
+        ([], 16, 60, 15),
+        ([LabPhase.STARTING] * 2, 16, 3, 1),
+    ],
+)
+def test_many_labs_wait_at_once_but_few_start(phases, cores, free, room):
+    assert room_for(phases, cores, free * GIB) == room
+
+
+@pytest.mark.parametrize(
+    ("fault", "healed_s", "now_s", "phase"),
+    [
+        ("host_power_off", None, 3, LabPhase.FAULT),
+        ("process_kill", None, 3, LabPhase.RESTARTING),
+        ("process_kill", None, 20, LabPhase.FAULT),
+        ("host_power_off", 22, 23, LabPhase.RECOVERING),
+        ("host_power_off", 22, 40, LabPhase.WATCHING),
+    ],
+)
+def test_the_phase_follows_the_fault(fault, healed_s, now_s, phase):
+    faults = (LiveFault(fault, ("db1",), 2, healed_s, True),)
+    assert phase_of(Live("run", "lab", "drill", "patroni", "load", 0, now_s, faults=faults)) is phase
+
+
+@pytest.mark.parametrize(
+    ("groups", "files"),
+    [
+        (
+            "0::/pod/app",
+            {
+                "pod/app/cpu.max": "max 100000",
+                "pod/cpu.max": "150000 100000",
+                "pod/memory.max": 3 * GIB,
+                "pod/memory.stat": f"anon {GIB}\nfile {GIB}\nshmem 0",
+            },
+        ),
+        (
+            "3:cpu,cpuacct:/docker/1\n2:memory:/docker/1",
+            {
+                "cpu/cpu.cfs_quota_us": 150000,
+                "cpu/cpu.cfs_period_us": 100000,
+                "memory/memory.limit_in_bytes": 3 * GIB,
+                "memory/memory.stat": f"total_rss {GIB}",
+            },
+        ),
+    ],
+)
+def test_a_containers_limits_count(tmp_path, monkeypatch, groups, files):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _pid: range(64))
+    files = {f"sys/fs/cgroup/{name}": text for name, text in files.items()}
+    for name, text in {
+        **files,
+        "proc/self/cgroup": groups,
+        "proc/meminfo": "MemAvailable: 99000000 kB",
+    }.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"{text}\n")
+    assert (_capacity.cores(tmp_path), _capacity.free_bytes(tmp_path)) == (1.5, 2 * GIB)
+
+
+async def test_each_fork_reports_its_own_result_and_a_dead_server_is_an_error(tmp_path):
+    with closing(ForkServer(["patroni"])) as server:
+        good, bad = await asyncio.gather(
+            server.run(["validate", "patroni"], tmp_path), server.run(["drill", "missing"], tmp_path)
+        )
+        assert (good.code, bad.code) == (0, 64)
+        assert "missing" in bad.document["error"]["message"]
+        server._process.kill()
+        with pytest.raises(UnavailableError, match="has exited"):
+            await server.run(["validate", "patroni"], tmp_path)
+
+
+def test_a_short_terminal_keeps_the_running_drills_and_the_findings():
+    rows = [TrialStatus(f"failure {number}", "passed", "passed") for number in range(20)]
+    rows += [
+        TrialStatus("[red]db1", "running", "recovering", 12),
+        TrialStatus("x" * 200, "found", "lost writes"),
+    ]
+    console = Console(width=60)
+    with console.capture() as shown:
+        console.print(drawn("1:00 elapsed", rows, height=8))
+    *_, running, found, more = lines = shown.get().splitlines()
+    assert len(lines) == 7
+    assert running.split() == ["recovering", "12", "s", "[red]db1"]
+    assert (found[:11], more) == ("lost writes", "and 18 more")
