@@ -45,6 +45,8 @@ class RecoveryWatch:
         """Return once recovery has been shown. The caller bounds the wait."""
         self._observer.look_closely()
         healthy_ns: int | None = None
+        # The user's own proxy or virtual IP may yet send clients to the node that has just returned.
+        failback_ns = getattr(self._cluster, "_failback_s", 0) * NS_PER_S
         while True:
             pause_s = POLL_S
             if missing := unsettled(
@@ -60,9 +62,13 @@ class RecoveryWatch:
                         "operations were still failing",
                         POLL_S,
                     )
-            elif min(self._last_acks().values(), default=0) > healthy_ns:
+            elif now_ns() < healthy_ns + failback_ns:
+                missing = "a proxy or a virtual IP could still move clients back"
+            elif min(self._last_acks().values(), default=0) > healthy_ns + failback_ns:
                 self.recovered, self.missing = True, ""
                 return
+            else:
+                missing = "operations were still failing"
             self.missing = missing or self.missing
             await asyncio.sleep(pause_s)
 

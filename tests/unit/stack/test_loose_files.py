@@ -380,3 +380,12 @@ def test_a_password_that_yaml_takes_for_a_tag_is_refused_unseen(tmp_path: Path) 
     with pytest.raises(ConfigError, match=r"p.yml:9.*starts with !") as refused:
         read_stack([str(tmp_path)])
     assert "Secret" not in str(refused.value)
+
+
+def test_recovery_waits_until_keepalived_could_have_taken_the_address_back(tmp_path: Path) -> None:
+    keepalived = (
+        "vrrp_script c {\n interval 2\n rise 3\n}\nvrrp_instance V {\n interface eth0\n preempt_delay 5\n"
+    )
+    keepalived += " # advert_int 9\n virtual_ipaddress {\n 192.0.2.100\n }\n}\n"
+    placed(tmp_path, {"p.yml": node(), "keepalived.conf": keepalived})
+    assert describe([str(tmp_path)])["stack"]["failback_s"] == 2 * 3 + 4 + 5 + 1

@@ -74,6 +74,7 @@ class StackCluster(HostControl, ProbedServers):
         super().__init__(lab, spec)
         self.credentials = credentials.load(lab.folder)
         self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
+        self._failback_s = self.facts["failback_s"]
         self._run_notes: Mapping[str, JSON] = {
             LOG_RULES: self.facts["manager"],
             LAB_GAP: self.facts["gap"],

@@ -180,11 +180,27 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
         if is_on(get("use_watchdog")):
             yield "its watchdog", number(get("wd_heartbeat_deadtime"), 30) + number(get("wd_interval"), 10)
     for text in (one.host.text(one.config) for one in running(stack, "haproxy")[:1]):
-        rise, inter = re.search(r"\brise +(\d+)", text), re.search(r"\binter +(\d+)(s?)", text)
-        yield (
-            "HAProxy's rise",
-            (int(rise[1]) if rise else 2) * (int(inter[1]) / (1 if inter[2] else 1000) if inter else 2),
-        )
+        yield "HAProxy's rise", _rise_s(text)
     for get in (one.settings().get for one in running(stack, "pgbouncer")[:1]):
         yield "server_login_retry", number(get("pgbouncer.server_login_retry"), 15)
     yield "a margin of", MARGIN_S
+
+
+def failback_s(stack: Stack) -> float:
+    """Return how long a proxy or a virtual IP may take to move clients back to a host that has returned."""
+    waits_s = [_rise_s(one.host.text(one.config)) for one in running(stack, "haproxy")]
+    for text in (one.host.text(one.config) for one in running(stack, "keepalived")):
+        interval, rise, advert, delay = (
+            max(
+                (number(value, usual) for value in re.findall(rf"(?m)^[^#!\n]*\b{key}\s+(\S+)", text)),
+                default=usual,
+            )
+            for key, usual in (("interval", 1), ("rise", 1), ("advert_int", 1), ("preempt_delay", 0))
+        )
+        waits_s.append(interval * rise + 4 * advert + delay)  # VRRP waits for three advertisements and a skew
+    return max(waits_s) + 1 if waits_s else 0.0
+
+
+def _rise_s(haproxy: str) -> float:
+    rise, inter = re.search(r"\brise +(\d+)", haproxy), re.search(r"\binter +(\d+)(s?)", haproxy)
+    return (int(rise[1]) if rise else 2) * (int(inter[1]) / (1 if inter[2] else 1000) if inter else 2)

@@ -188,6 +188,7 @@ def _document(stack: Stack, paths: Sequence[str], patch: Mapping[str, str] | Non
         names={host.name: host.address for host in stack.hosts} | stack.names,
         dcs_ports=facts.dcs_ports(stack),
         settings=rule_settings(stack),
+        failback_s=facts.failback_s(stack),
         outage_s=sum(seconds for _, seconds in delays),
         outage=" + ".join(f"{name} {seconds:g} s" for name, seconds in delays),
     )

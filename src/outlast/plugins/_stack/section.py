@@ -50,6 +50,7 @@ class StackFacts(TypedDict):
         names: The address of each name.
         settings: For the rules that name causes.
         outage_s: The longest failover that the timeouts allow; ``outage`` gives the sum.
+        failback_s: How long the cluster must stay healthy before it counts as recovered.
     """
 
     files: list[str]
@@ -65,6 +66,7 @@ class StackFacts(TypedDict):
     settings: dict[str, str]
     outage_s: float
     outage: str
+    failback_s: float
 
 
 def facts_of(spec: HasSections) -> StackFacts:
