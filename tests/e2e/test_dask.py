@@ -132,7 +132,7 @@ def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: 
         subprocess.Popen(command(*words), stdout=subprocess.PIPE, stderr=errors) as running,
     ):
         try:
-            until(lambda: [*runs_folder().glob("*/*.packed")], "the files to be packed", 60)
+            until(lambda: log.read_text().count("running:") > 1, "the files to be packed", 60)
             shutil.rmtree(files)
             until(lambda: len({lab.parent for lab in fleet.folder.glob("[01]/labs/*")}) == 2, "two labs", 60)
             until(
@@ -145,7 +145,7 @@ def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: 
     assert "as-written" in result["cluster"]
     assert {one["acked_lost"] for one in result["tested"] if one["acked"]} == {0}, log.read_text()
     until(lambda: not [*fleet.folder.glob("[01]/labs/*")], "the labs to be removed", 60)
-    until(lambda: not [*tmp_path.rglob("*.packed")], "the copies to be removed")
+    until(lambda: not [*fleet.folder.rglob("outlast-*")], "the copies to be removed")
 
 
 @pytest.mark.slow

@@ -15,6 +15,7 @@ from rich.console import Console
 from outlast.cli.console import Watcher
 from outlast.cli.lab.live_view import Watched, sparkline, watch
 from outlast.clock import now_ns
+from outlast.config import load_cluster
 from outlast.faults import journal
 from outlast.faults.base import Injection
 from outlast.history.live import FILE, Live
@@ -28,7 +29,7 @@ class FakeCluster:
 
     def __init__(self, folder: Path) -> None:
         self.lab: Any = SimpleNamespace(name="lab", folder=folder)
-        self.spec: Any = SimpleNamespace(system="patroni", profile="fast")
+        self.spec = load_cluster("patroni", ["profile=fast"])
         self.shown = ClusterView(True, "n1", (NODE,))
 
     async def view(self) -> ClusterView:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
+import tempfile
 from pathlib import Path
 
 from outlast._secrets import redacted_value, secrets_in
@@ -21,6 +23,7 @@ class DrillFiles:
         self._store = store
         self._count = 0
         self._packed: dict[tuple[str, ...], list[str]] = {}
+        self._opened = contextlib.ExitStack()
 
     def write(self, trial: Trial) -> None:
         """Store a trial's drill with its cluster, so that the file alone reproduces the run."""
@@ -36,19 +39,20 @@ class DrillFiles:
     def packed_option(self, trial: Trial) -> list[str]:
         """Return the arguments that give a run the user's files, on any machine. Raises ConfigError."""
         if (key := setting_texts(trial.settings)) not in self._packed:
-            spec, file = trial.experiment.spec, self._store / f"{len(self._packed)}.packed"
+            spec, option = trial.experiment.spec, []
             if content := system(spec.system)._packed(spec):
-                file.touch(0o600)
-                file.write_bytes(content)
-            self._packed[key] = ["--packed", str(file)] if content else []
+                # It holds passwords. A file without a name cannot be left behind, even by SIGKILL.
+                file = self._opened.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
+                file.write(content)
+                file.flush()
+                option = ["--packed", f"/proc/{os.getpid()}/fd/{file.fileno()}"]
+            self._packed[key] = option
         return self._packed[key]
 
-
-def remove_secrets(store: Path) -> None:
-    """Delete the copies of the user's files, and rewrite the cluster and the drills without their secrets."""
-    for path in store.glob("*.packed"):
-        path.unlink()
-    for path in (*store.glob("*.yaml"), *store.glob("drills/*.yaml")):
-        with contextlib.suppress(ConfigError, OSError):
-            if secrets_in(document := read_document(path).data):
-                path.write_text(json.dumps(redacted_value(document), indent=2))
+    def remove_secrets(self) -> None:
+        """Delete the copies of the user's files, and rewrite the cluster and the drills without their secrets."""
+        self._opened.close()
+        for path in (*self._store.glob("*.yaml"), *self._store.glob("drills/*.yaml")):
+            with contextlib.suppress(ConfigError, OSError):
+                if secrets_in(document := read_document(path).data):
+                    path.write_text(json.dumps(redacted_value(document), indent=2))

@@ -17,7 +17,7 @@ from outlast.config import ClusterSpec, load_cluster
 from outlast.config.writing import written
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
-from outlast.experiments.assess._drill_files import DrillFiles, remove_secrets
+from outlast.experiments.assess._drill_files import DrillFiles
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
     FailureCase,
@@ -145,14 +145,14 @@ class Assessor:
             labs: Runs drills, and stores them below ``store / "runs"``.
             simulations: Runs the batches of the simulation.
         """
+        self._store, self._files = store, DrillFiles(store)
         with in_use(store):
             try:
                 return await self._run(store, labs, simulations)
             finally:
-                remove_secrets(store)
+                self._files.remove_secrets()
 
     async def _run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
-        self._store, self._files = store, DrillFiles(store)
         (store / "drills").mkdir()
         (store / "cluster.yaml").write_text(written(self._spec))
         ended: result.Ended
