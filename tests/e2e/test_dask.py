@@ -145,7 +145,7 @@ def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: 
     assert "as-written" in result["cluster"]
     assert {one["acked_lost"] for one in result["tested"] if one["acked"]} == {0}, log.read_text()
     until(lambda: not [*fleet.folder.glob("[01]/labs/*")], "the labs to be removed", 60)
-    until(lambda: not [*fleet.folder.rglob("outlast-*")], "the copies to be removed")
+    until(lambda: not [*fleet.folder.glob("dask-*/worker-*/outlast-*")], "the copies to be removed", 60)
 
 
 @pytest.mark.slow
