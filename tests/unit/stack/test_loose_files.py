@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from outlast.cli.tools.imports import import_
+from outlast.config import load_cluster
 from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins._stack.directory import read_directory
 from outlast.plugins._stack.facts import host_facts, logins
@@ -23,6 +24,7 @@ from outlast.plugins._stack.passwords import RANDOM_PASSWORD, fill_passwords
 from outlast.plugins._stack.programs import postgres_for
 from outlast.plugins._stack.reader import describe, read_stack
 from outlast.plugins._stack.services import running
+from outlast.plugins._stack.translation import with_fix
 
 CONFIG = "/etc/patroni/patroni.yml"
 HAPROXY = "listen pg\n  bind *:5000\n  server db1 192.0.2.1:5432\n  server east 192.0.2.7:5432\n"
@@ -389,3 +391,11 @@ def test_recovery_waits_until_keepalived_could_have_taken_the_address_back(tmp_p
     keepalived += " # advert_int 9\n virtual_ipaddress {\n 192.0.2.100\n }\n}\n"
     placed(tmp_path, {"p.yml": node(), "keepalived.conf": keepalived})
     assert describe([str(tmp_path)])["stack"]["failback_s"] == 2 * 3 + 4 + 5 + 1
+
+
+def test_no_fix_is_tried_on_files_that_changed_meanwhile(tmp_path: Path) -> None:
+    (tmp_path / "p.yml").write_text(node())
+    spec = load_cluster(tmp_path)
+    (tmp_path / "p.yml").write_text(node("watchdog: {mode: required}\n"))
+    with pytest.raises(UnavailableError, match="changed during the assessment"):
+        with_fix(spec, {"sync": "on"})

@@ -10,7 +10,7 @@ from pathlib import Path
 from outlast.config.serialise import to_document
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
-from outlast.plugins._stack.reader import describe, stack_of
+from outlast.plugins._stack.reader import describe, known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, facts_of
 from outlast.plugins._stack.services import running
 from outlast.plugins.postgres.assessed.subject import AssessedCluster, _imported
@@ -58,6 +58,8 @@ def model_of(spec: ClusterSpec) -> ClusterSpec | None:
 def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
     """Return the cluster of the files with a fix's diffs applied. Raises UnavailableError if it needs more."""
     translation, facts, stated = translation_of(spec), facts_of(spec), to_document(spec)
+    if known_stack(spec).document["stack"]["digest"] != facts["digest"]:
+        raise UnavailableError("your files changed during the assessment; assess them again")
     changes = translation.changes(settings) if translation else ()
     if not changes or not all(change.diff for change in changes):
         raise UnavailableError(

@@ -62,7 +62,7 @@ def format_of(file: str) -> str | None:
 
 
 def is_document(path: Path) -> bool:
-    """Return whether a file in a directory is no configuration. A text file that an importer recognises is one."""
+    """Return whether to skip a file as a document or backup. Configuration saved as a text file is not skipped."""
     if not _NOT_CONFIGURATION.fullmatch(path.name.lower()):
         return False
     if (
