@@ -160,12 +160,15 @@ async def test_writes_go_on_without_the_monitor_and_a_failover_works_with_it_aga
 
 
 @pytest.mark.slow
-async def test_a_keeper_that_ends_while_it_joins_is_started_again(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("state", ["single", "catchingup"])
+async def test_a_keeper_that_ends_while_it_joins_is_started_again(
+    monkeypatch: pytest.MonkeyPatch, state: str
+) -> None:
     view, stopped, said = PgAutoFailoverCluster.view, list[str](), list[str]()
 
     async def view_that_stops_one(cluster: PgAutoFailoverCluster) -> ClusterView:
         for row in await cluster.rows() or ():
-            if row.state == "catchingup" and not stopped:
+            if row.state == state and not stopped:
                 stopped.append(row.name)
                 await cluster.stop_node(row.name)
         return await view(cluster)

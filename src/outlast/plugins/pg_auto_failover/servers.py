@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -36,6 +37,9 @@ class PgAutoFailoverServers(OperableServers):
         super().__init__(lab, spec, credentials)
         self.model: OutageModel = settings.outage_model(spec)
         self.monitor = Monitor(lab, spec, credentials)
+        self._may_restart: set[str] = set()
+        """During bring-up: the nodes whose pg_autoctl may still exit once."""
+        self._joining = contextlib.ExitStack()
 
     # looking
 

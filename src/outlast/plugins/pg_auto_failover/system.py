@@ -9,7 +9,6 @@ and needs no base backup, which would wait for a checkpoint spread over minutes.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import signal
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -125,7 +124,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         first = spec.primary()
         await self._register(cluster, first.name)
         await wait_for_with_logs(
-            lambda: self._writable(cluster, first.name),
+            lambda: self._writable(cluster, first.name, progress),
             self._timeouts.primary_s,
             f"pg_autoctl to initialize {first.name} as the primary",
             cluster,
@@ -140,29 +139,25 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         progress("waiting for the standbys to join")
         names = [node.name for node in spec.nodes]
         monitor = cluster.monitor.name
-        joining = {node.name for node in others}
-        with contextlib.ExitStack() as restartable:
-            for node in sorted(others, key=settings.priority, reverse=True):
-                await self._register(cluster, node.name)
-                restartable.enter_context(
-                    exit_watch.restartable(cluster.lab.hosts[node.name], keeper.PROCESS)
-                )
-            await wait_for_with_logs(
-                lambda: self._unjoined(cluster, joining, progress),
-                self._timeouts.replica_s,
-                "the cluster to become healthy",
-                cluster,
-                [*names, monitor],
-            )
+        for node in sorted(others, key=settings.priority, reverse=True):
+            await self._register(cluster, node.name)
+        await wait_for_with_logs(
+            lambda: self._missing(cluster, progress),
+            self._timeouts.replica_s,
+            "the cluster to become healthy",
+            cluster,
+            [*names, monitor],
+        )
         await asyncio.gather(*(keeper.set_time_outs(spec, cluster.lab.hosts[name]) for name in names))
         await cluster.set_sync()
         await wait_for_with_logs(
-            lambda: self._missing(cluster),
+            lambda: self._missing(cluster, progress),
             self._timeouts.settings_s,
             "the primary to apply its settings",
             cluster,
             [spec.primary().name],
         )
+        cluster._joining.close()
         host = cluster.lab.hosts[monitor]
         await host.put(settings.MONITOR_CONF, settings.monitor_conf(spec).encode())
         await host.signal(signal.SIGHUP, pids=await postmaster_pids(host, host.folder / "data"))
@@ -209,33 +204,39 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
             await server.configure(settings.node_parameters(spec), settings.hba_lines(spec))
 
     async def _register(self, cluster: PgAutoFailoverCluster, name: str) -> None:
+        await self._create(cluster, name)
+        cluster._joining.enter_context(exit_watch.restartable(cluster.lab.hosts[name], keeper.PROCESS))
+        cluster._may_restart.add(name)
+
+    async def _create(self, cluster: PgAutoFailoverCluster, name: str) -> None:
         node = next(node for node in cluster.spec.nodes if node.name == name)
         host = cluster.lab.hosts[name]
         await keeper.start(cluster.spec, host, keeper.node_words(cluster.spec, node, host.folder / "data"))
 
-    async def _writable(self, cluster: PgAutoFailoverCluster, name: str) -> str:
+    async def _restart_exited(self, cluster: PgAutoFailoverCluster, progress: Progress) -> None:
+        """Start a new node's pg_autoctl again if it has exited, as its systemd unit would. A second exit is an error.
+
+        Under ``create --run``, version 2.0 gives up for good when its first connection to the monitor times out.
+        """
+        for name in sorted(cluster._may_restart):
+            if await cluster.process_ids(name, keeper.PROCESS) or (rows := await cluster.rows()) is None:
+                continue
+            progress(f"pg_autoctl on {name} exited while joining the cluster; restarting it")
+            cluster._may_restart.remove(name)
+            if any(row.name == name for row in rows):
+                await cluster.start_node(name)
+            else:
+                await self._create(cluster, name)
+
+    async def _writable(self, cluster: PgAutoFailoverCluster, name: str, progress: Progress) -> str:
+        await self._restart_exited(cluster, progress)
         rows = {row.name: row for row in await cluster.rows() or ()}
         if name not in rows or rows[name].state != "single":
             return f"the monitor reports state {rows[name].state if name in rows else 'unknown'}"
         return "" if await cluster.primary() == name else "the node does not accept writes"
 
-    async def _unjoined(self, cluster: PgAutoFailoverCluster, joining: set[str], progress: Progress) -> str:
-        """Say what is missing; run a joining node's pg_autoctl again if it has ended, once, as its systemd unit would.
-
-        Under ``create --run``, version 2.0 gives up for good when its first connection to the monitor times out.
-        """
-        view = await cluster.view()
-        for name in sorted(joining):
-            if not await cluster.process_ids(name, keeper.PROCESS):
-                progress(f"pg_autoctl on {name} exited while joining the cluster; restarting it")
-                joining.remove(name)
-                if view.node(name).assigned_state:
-                    await cluster.start_node(name)
-                else:
-                    await self._register(cluster, name)
-        return view.missing
-
-    async def _missing(self, cluster: PgAutoFailoverCluster) -> str:
+    async def _missing(self, cluster: PgAutoFailoverCluster, progress: Progress) -> str:
+        await self._restart_exited(cluster, progress)
         return (await cluster.view()).missing
 
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
