@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.clusters.service_registry import process_ids, process_names
+from outlast.errors import ClusterError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.process.process_signal import SERVER, has_manager, process_name
@@ -26,7 +27,12 @@ class StopAll(Fault):
     mechanism = Mechanism.SIGNAL
     params = (
         Param("dcs", True, "", "also stop the DCS members, after the other hosts"),
-        Param("stop_s", 20.0, "s", "how long to wait for the processes to exit"),
+        Param(
+            "stop_s",
+            20.0,
+            "s",
+            "how long to wait for the processes to exit; a manager that outlives its server is then killed",
+        ),
     )
     on = "all"
 
@@ -75,7 +81,13 @@ class StopAll(Fault):
                     if pids
                 )
 
-            await wait_for(still, number(injection.params, "stop_s"), f"{', '.join(group)} to shut down")
+            timeout_s, goal = number(injection.params, "stop_s"), f"{', '.join(group)} to shut down"
+            try:
+                await wait_for(still, timeout_s, goal)
+            except ClusterError:
+                if not await _kill_hung_managers(cluster, group):
+                    raise
+                await wait_for(still, timeout_s, goal)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """None of those that ran is left, and nobody has taken their place."""
@@ -114,6 +126,22 @@ def by_need(cluster: Cluster, injection: Injection) -> tuple[list[str], list[str
     dcs = {member.name for member in cluster.spec.dcs}
     members = [name for name in injection.targets if name in dcs]
     return members, [name for name in injection.targets if name not in dcs]
+
+
+async def _kill_hung_managers(cluster: Cluster, nodes: list[str]) -> bool:
+    """Kill the managers that have stopped their servers but do not exit, as systemd would. Return whether any was.
+
+    A server that is still shutting down is never killed: that would be a crash, not the fault that was asked for.
+    """
+    killed = False
+    for node in nodes:
+        if has_manager(cluster, node) and not await process_ids(
+            cluster, node, process_name(cluster, node, SERVER)
+        ):
+            pids = await _manager_pids(cluster, node)
+            await cluster.lab.hosts[node].signal(signal.SIGKILL, pids=pids)
+            killed = killed or bool(pids)
+    return killed
 
 
 async def _manager_pids(cluster: Cluster, node: str) -> list[int]:
