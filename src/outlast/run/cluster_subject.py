@@ -27,6 +27,7 @@ from outlast.run.permanent_faults import PermanentFaults
 from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
+from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs, require_sound_route
 from outlast.systems.safety import GuardsFaults, within_limits
@@ -91,9 +92,14 @@ class ClusterSubject(Subject):
         self.request.say("waiting for a healthy cluster")
         async with self.watch.running():
             settle_s = self.prepared.drill.settle_s
-            if isinstance(self.cluster, GuardsFaults) and (missing := (await self.cluster.view()).missing):
-                self.request.say(f"{missing}; refusing to start unless that changes within {settle_s:g} s")
-            await wait_until_ready(self.cluster, unscaled(settle_s))
+            async with keeping_probes():
+                if isinstance(self.cluster, GuardsFaults) and (
+                    missing := (await self.cluster.view()).missing
+                ):
+                    self.request.say(
+                        f"{missing}; refusing to start unless that changes within {settle_s:g} s"
+                    )
+                await wait_until_ready(self.cluster, unscaled(settle_s))
             async with self.observer.running():
                 yield
 
@@ -145,7 +151,8 @@ class ClusterSubject(Subject):
             probes=self.load.probes,
         )
         self._feed.phase = "judging"
-        return await conclude(self.cluster, self.prepared, self.request, self.start, record, more)
+        async with keeping_probes():
+            return await conclude(self.cluster, self.prepared, self.request, self.start, record, more)
 
     async def store_error(self, record: RunRecord, error: Exception) -> Finding:
         """Store the recordings, observations and logs, with a finding on the error."""

@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.history.history import NodeObservation
+from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import HasPrimary
 
 POLL_S: Final = 0.5
@@ -27,16 +28,17 @@ async def new_primary(
     observed: saves the logins for as long as it shows that no other node is a primary.
     """
     ask_ns = 0
-    while now_ns() < deadline:
-        latest = () if observed is None else observed()
-        if (
-            not latest
-            or now_ns() >= ask_ns
-            or any(one.role == "primary" and one.node not in old for one in latest)
-        ):
-            ask_ns = deadline_ns(ASK_EVERY_S)
-            primary = await cluster.primary()
-            if primary is not None and primary not in old:
-                return primary
-        await asyncio.sleep(POLL_S)
+    async with keeping_probes():
+        while now_ns() < deadline:
+            latest = () if observed is None else observed()
+            if (
+                not latest
+                or now_ns() >= ask_ns
+                or any(one.role == "primary" and one.node not in old for one in latest)
+            ):
+                ask_ns = deadline_ns(ASK_EVERY_S)
+                primary = await cluster.primary()
+                if primary is not None and primary not in old:
+                    return primary
+            await asyncio.sleep(POLL_S)
     return None

@@ -30,6 +30,7 @@ from outlast.errors import (
 )
 from outlast.history.history import FaultRecord
 from outlast.run.conclude import More, RunRecord, RunResult
+from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import Progress
 
 
@@ -130,7 +131,8 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
 
     async def load_and_drive() -> None:
         nonlocal record
-        record = replace(record, start_ns=await driver.start_load())
+        async with keeping_probes():
+            record = replace(record, start_ns=await driver.start_load())
         subject.load_began(record.start_ns, driver.records)
         await driver.drive()
 

@@ -186,6 +186,8 @@ class Workload:
     one process records them all, and they need not write again after a fault."""
     _worker_imports: ClassVar[tuple[str, ...]] = ()
     """Slow modules that its workers need. If it lists any, several workers are forked from one process."""
+    _uses_libpq: ClassVar[bool] = False
+    """Whether all its clients are known to log in with libpq."""
     worker_module: ClassVar[str] = "outlast.workloads.worker"
     """The module that a worker process runs, with the paths of its configurations as arguments."""
     _about: ClassVar[str] = ""

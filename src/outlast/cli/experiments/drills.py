@@ -56,6 +56,8 @@ from outlast.run.drill import run_drill
 from outlast.run.kept_lab import KEPT_LAB
 from outlast.run.prepare import PlannedDrill, prepare_drill
 from outlast.run.request import RunRequest
+from outlast.systems.credentials import _ONLY_OWN_CLIENTS
+from outlast.workloads import WORKLOADS
 
 ALERTS: Final = "alerts"
 
@@ -285,6 +287,8 @@ async def _run(
     planned: PlannedDrill, spec: ClusterSpec, request: RunRequest, progress: Reporter
 ) -> RunResult:
     drill, kept = planned.drill, KEPT_LAB.get()
+    is_private = kept is None and not request.keep and request.lab is None and not spec.services
+    _ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:
         prepared = prepare_drill(planned, cluster)

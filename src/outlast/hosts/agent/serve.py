@@ -214,16 +214,15 @@ class HostAgent:
 def processes() -> list[messages.Message]:
     """Return what runs in this pid namespace: pid, parent, name and state letter of each process."""
     running: list[messages.Message] = []
-    for entry in Path("/proc").iterdir():
-        if not entry.name.isdecimal():
-            continue
+    for pid in filter(str.isdecimal, os.listdir("/proc")):  # noqa: PTH208 - pathlib would triple the time of a poll
         try:
-            stat = (entry / "stat").read_text()
+            with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:  # noqa: PTH123
+                stat = file.read(128).decode(errors="replace")
         except OSError:
             continue  # it has just ended
         name, _, rest = stat.partition("(")[2].rpartition(")")
         fields = rest.split()
-        running.append({"pid": int(entry.name), "name": name, "state": fields[0], "parent": int(fields[1])})
+        running.append({"pid": int(pid), "name": name, "state": fields[0], "parent": int(fields[1])})
     return running
 
 

@@ -55,6 +55,7 @@ from outlast.sdk import (
     wait_for,
 )
 from outlast.systems import credentials
+from outlast.systems._kept_probes import probe
 from outlast.systems.wait import accepted
 from outlast.workloads.config import CLIENT_HOST
 
@@ -66,6 +67,7 @@ class StackCluster(HostControl, ProbedServers):
     """The hosts of a stack, under any manager."""
 
     waits = staticmethod(waits)
+    _prepares_probes = True
     _config_files = ("files/*",)
     _awaits_operator = rejoin.awaits_operator
     _is_replaced_primary = rejoin.is_replaced_primary
@@ -87,6 +89,8 @@ class StackCluster(HostControl, ProbedServers):
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
     ) -> views.Connection:
         """Log in as the superuser in whichever way pg_hba admits, and assume the user's role. Raises psycopg.Error."""
+        if not self.lab.hosts[node].is_on:
+            raise psycopg.OperationalError("its host is powered off")
         superuser = self.facts["superuser"]
         options = f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local"
         options += f" -c role={user}" * (user != "postgres")
@@ -138,13 +142,13 @@ class StackCluster(HostControl, ProbedServers):
         """Return what a server shows, or why it does not."""
         unseen = ServerSighting(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
         try:
-            connection = await self.connect(node.name)
-            try:
-                return replace(
-                    unseen, survey=await views.within(connection, survey(connection), scaled(PROBE_S))
-                )
-            finally:
-                await connection.close()
+            seen = await probe(
+                (self.lab.folder, node.name),
+                lambda: self.connect(node.name),
+                lambda connection: views.within(connection, survey(connection), scaled(PROBE_S)),
+                psycopg.Error,
+            )
+            return replace(unseen, survey=seen)
         except (psycopg.Error, OSError) as error:
             return replace(unseen, error=one_line(error))
 
@@ -252,7 +256,7 @@ class StackCluster(HostControl, ProbedServers):
         """Await a run, and note when each server started: behind a local pooler, only that tells them apart."""
         self._recordings = recordings
         try:
-            await self.view()
+            await asyncio.gather(*(self.started_at(node.name) for node in self.spec.nodes))
             await work
         finally:
             self._recordings = None

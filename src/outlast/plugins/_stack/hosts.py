@@ -117,6 +117,10 @@ async def _make_host(
     root_of(lab, host.name).symlink_to(os.path.relpath(root.resolve(), "/run"))
     own = StackHost(host.name, host.addresses, host.device, dict(host.files))
     roots.supply_system(own, stack)
+    if roots.is_supplied_etcd(
+        host
+    ):  # with more threads, Go spends half of an idle member's CPU time on spinning
+        own.supply("/etc/systemd/system/etcd.service.d/lab.conf", "[Service]\nEnvironment=GOMAXPROCS=1\n")
     links, visible = programs.supply_programs(own, postgres), programs.visible_paths(postgres)
     if made.clock:  # not through variables, which pg_ctlcluster clears
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
@@ -130,6 +134,7 @@ async def _make_host(
         device=host.device,
         network=_network(host.device, host.addresses, routes),
         outside=str(Path("/proc/self/ns/net").readlink()),
+        is_sparse=roots.is_supplied_etcd(host),
     )
     await made.put(firmware.PLAN, json.dumps(plan).encode())
     await made.put("enter", programs.client_script().encode(), 0o700)

@@ -22,10 +22,12 @@ from outlast.plugins._stack.guest.init import INSTALLED
 from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, unit_log
 from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
+from outlast.plugins._stack.programs import INSTALLING
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.run.node_logs import end_of
 from outlast.sdk import ClusterError, Program, Progress, StalledError, wait_for
+from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import Unmet, stop_polling
 from outlast.workloads.config import CLIENT_HOST
@@ -36,6 +38,7 @@ POLL_S: Final = 0.25
 _SERVERS: Final = ("patroni", "postgres", "repmgrd")
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """They start last, so that their first health check finds the servers."""
+_NO_SYNC: Final = "no standby is synchronous"
 _REFUSED: Final = re.compile(
     r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
 )
@@ -68,6 +71,7 @@ class Installation:
         finally:
             await stop_polling(steps, failure)
 
+    @keeping_probes()
     async def _steps(self) -> None:
         cluster, everyone, first = self._cluster, self._stack.hosts, self._nodes[0]
         await _together(map(self._boot, everyone))
@@ -90,12 +94,15 @@ class Installation:
             f"clients connect to {cluster.facts['entry']} as {cluster.spec.user} (see the setting stack.entry)"
         )
         await self._wait(self._no_entry, f"a write through {cluster.facts['entry']}", everyone)
+        for host in everyone:
+            (hosts.root_of(self._lab, host.name) / INSTALLING.lstrip("/")).unlink(missing_ok=True)
 
     async def _boot(self, host: StackHost) -> None:
         await self._lab.hosts[host.name].power_on()
         await hosts.boot(self._lab.hosts[host.name])
         await hosts.wait_for_init(self._lab, host.name)
-        await hosts.run_on(self._lab.hosts[host.name], "touch", INSTALLED)
+        for mark in (INSTALLED, INSTALLING):
+            (hosts.root_of(self._lab, host.name) / mark.lstrip("/")).touch()
 
     async def _start(self, host: StackHost, *later: str) -> None:
         services = self._services[host.name]
@@ -224,13 +231,16 @@ class Installation:
                 raise ClusterError(f"{host.name} cannot log in to the primary:{self._errors([host])}")
             if not await self._cluster.process_ids(host.name, "postgres"):
                 return f"PostgreSQL is not running on {host.name}"
-        view = await self._cluster.view()
-        awaits_sync = (
-            self._cluster.spec.sync != "off"
-            and len(self._nodes) > 1
-            and not any(node.sync in ("sync", "quorum") for node in view.nodes)
-        )
-        return view.missing or "no standby is synchronous" * awaits_sync or await self._unrecorded_sync()
+        cluster = self._cluster
+        awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
+        # Patroni takes two loops to choose a standby. Until then, one server tells enough.
+        if awaits_sync and (first := (await cluster.sighting(cluster.spec.nodes[0])).survey):
+            states = [one.sync for one in first.standbys if one.state == "streaming"]
+            if states == ["async"] * (len(self._nodes) - 1):
+                return _NO_SYNC
+        view = await cluster.view()
+        awaits_sync = awaits_sync and not any(node.sync in ("sync", "quorum") for node in view.nodes)
+        return view.missing or _NO_SYNC * awaits_sync or await self._unrecorded_sync()
 
     async def _unrecorded_sync(self) -> str:
         """Patroni promotes only a standby that the DCS names, which may be one loop after PostgreSQL does."""

@@ -16,6 +16,7 @@ from outlast.plugins._stack.guest.init import SETTINGS, InitSettings
 from outlast.plugins._stack.guest.processes import SSH_USER
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
 from outlast.plugins._stack.programs import locate
+from outlast.plugins._stack.services import services_of
 from outlast.sdk import ConfigError
 
 _LINKS: Final = {**{name: f"usr/{name}" for name in ("bin", "sbin", "lib", "lib64")}, "var/run": "../run"}
@@ -122,6 +123,8 @@ def supply_system(host: StackHost, stack: Stack) -> None:
         directories.append(path if is_directory else str(PurePosixPath(path).parent))
         if "log" in key.lower() and not path.startswith("/dev/"):
             logs.append(f"{path}/*.log" if is_directory else path)
+    if is_supplied_etcd(host):
+        logs = []
     wanted = [
         one for one in dict.fromkeys(directories) if not f"{one}/".startswith(f"{data}/") and "%" not in one
     ]
@@ -129,6 +132,12 @@ def supply_system(host: StackHost, stack: Stack) -> None:
         SETTINGS,
         json.dumps(InitSettings(directories=wanted, logs=list(dict.fromkeys(logs)), port=facts["port"])),
     )
+
+
+def is_supplied_etcd(host: StackHost) -> bool:
+    """Return whether a host only runs an etcd that the lab has configured, so that it may be tuned for the lab."""
+    programs = {one.program for one in services_of(host)}
+    return programs == {"etcd"} and not any(file.origin for file in host.files.values())
 
 
 def write_root(root: Path, host: StackHost, links: Mapping[str, Path]) -> None:

@@ -152,7 +152,8 @@ class PatroniServers(OperableServers):
         members = site_of(self.spec, node).dcs
         options = etcd.member_options(self.spec, len(members))
         program = etcd.etcd_of(self.spec)
-        await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=etcd.SMALL_HEAP)
+        env = {**etcd.SMALL_HEAP, "GOMAXPROCS": "1"}  # more threads only spin at this load
+        await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=env)
 
     async def start_patroni(self, node: str) -> None:
         """Start Patroni on a node, as a fork of its host's init, which has imported it already."""

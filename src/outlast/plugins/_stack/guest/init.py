@@ -59,7 +59,8 @@ async def _serve(settings: InitSettings) -> None:
     listener.listen(64)
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(journal.serve_syslog())
-        tasks.create_task(journal.follow_files(settings["logs"]))
+        if settings["logs"]:
+            tasks.create_task(journal.follow_files(settings["logs"]))
         tasks.create_task(_start_services(manager))
         while True:
             tasks.create_task(_answer(manager, (await loop.sock_accept(listener))[0]))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import glob
 import os
 import re
 import socket
@@ -82,12 +83,8 @@ async def follow_files(patterns: Sequence[str]) -> None:
     """Forward the lines that are added to the files from now on."""
 
     def sizes() -> dict[Path, int]:
-        return {
-            path: path.stat().st_size
-            for one in patterns
-            for path in Path("/").glob(one.lstrip("/"))
-            if path.is_file()
-        }
+        paths = (Path(name) for one in patterns for name in glob.iglob(one))  # noqa: PTH207 - Path.glob is slower
+        return {path: path.stat().st_size for path in paths if path.is_file()}
 
     read = sizes()
     while True:

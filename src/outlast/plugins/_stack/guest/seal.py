@@ -14,7 +14,7 @@ import re
 import shutil
 import struct
 from pathlib import Path
-from typing import Final, TypedDict
+from typing import Final, NotRequired, TypedDict
 
 from outlast.hosts.agent.syscalls import (
     MS_BIND,
@@ -37,6 +37,7 @@ class SealPlan(TypedDict):
         own: Directories below /usr that hold only the host's files, and are writable.
         network: The commands of ``ip -batch`` that configure the interface.
         outside: The network namespace of the user's machine.
+        is_sparse: Whether files get their space only when they are written. etcd reserves 128 MB, here of memory.
     """
 
     layers: list[str]
@@ -45,6 +46,7 @@ class SealPlan(TypedDict):
     device: str
     network: list[str]
     outside: str
+    is_sparse: NotRequired[bool]
 
 
 SYSTEM_CALLS: Final = {
@@ -52,6 +54,7 @@ SYSTEM_CALLS: Final = {
     "aarch64": (41, (54, 55, 143, 144, 145, 146, 147, 149, 151, 152, 159)),
 }
 """By architecture: pivot_root, and the calls that change a user, a group or an owner."""
+_FALLOCATE: Final = {"x86_64": 285, "aarch64": 47}
 _KEPT_CAPABILITIES: Final = (0, 1, 3, 5, 6, 7, 10, 12, 13, 18, 31)
 """Files, signals, users, the host's own network and chroot; not mounts, devices, modules or the clock."""
 _CAP_SYS_ADMIN, _PR_SET_SECCOMP, _PR_CAPBSET_READ, _PR_CAPBSET_DROP, _MNT_DETACH = 21, 22, 23, 24, 2
@@ -74,6 +77,8 @@ def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
     _call(_libc.umount2(b".", _MNT_DETACH), "umount")
     os.chdir("/")
     _succeed_without_effect(identity_calls)
+    if plan.get("is_sparse"):
+        _succeed_without_effect((_FALLOCATE[platform.machine()],))
     for capability in range(int(Path("/proc/sys/kernel/cap_last_cap").read_text()) + 1):
         if capability not in _KEPT_CAPABILITIES:
             _call(_libc.prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0), "prctl")

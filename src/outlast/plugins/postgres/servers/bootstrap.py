@@ -13,7 +13,7 @@ from pathlib import Path
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
 from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.scram import verifier
+from outlast.plugins.postgres.servers.scram import ITERATIONS, verifier
 from outlast.plugins.postgres.servers.seed import (
     SUPERUSER,
     cached_seed,
@@ -25,7 +25,7 @@ from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.settings import REPLICATOR
 from outlast.plugins.postgres.servers.views import Connection, standby_views
 from outlast.plugins.postgres.servers.wal_disk import move_wal
-from outlast.systems.credentials import Credentials
+from outlast.systems.credentials import _ONLY_OWN_CLIENTS, Credentials
 
 
 async def not_streaming(connection: Connection, standbys: Iterable[str]) -> str:
@@ -105,7 +105,9 @@ async def _create_roles(
 
 def password(passwords: Credentials, user: str) -> str:
     """Return the clause that gives a role its password, which is not in it."""
-    return f"PASSWORD {literal(verifier(passwords.password(user)))}"
+    # Stretching adds nothing to 144 random bits, and is most of a login's CPU time. But some drivers insist on it.
+    iterations = 1 if _ONLY_OWN_CLIENTS.get() else ITERATIONS
+    return f"PASSWORD {literal(verifier(passwords.password(user), _iterations=iterations))}"
 
 
 def literal(text: str) -> str:

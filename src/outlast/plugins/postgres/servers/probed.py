@@ -47,6 +47,8 @@ class ProbedServers(ABC):
 
     synchronous_commit = ""
     """The value that clients get, if it is known to differ from that in the servers' files."""
+    _prepares_probes = False
+    """Planning a probe costs more than running it, but a pooler on the way may not support prepared statements."""
 
     @abstractmethod
     async def connect(
@@ -63,6 +65,8 @@ class ProbedServers(ABC):
                 sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
                 await asyncio.sleep(RECONNECT_S)
                 continue
+            if self._prepares_probes:
+                connection.prepare_threshold = 1
             try:
                 await _sample(node, connection, sink, self.synchronous_commit)
             except (psycopg.Error, OSError, TimeoutError):

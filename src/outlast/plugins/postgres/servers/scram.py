@@ -14,7 +14,7 @@ ITERATIONS: Final = 4096
 SALT_BYTES: Final = 16
 
 
-def verifier(password: str, salt: bytes | None = None) -> str:
+def verifier(password: str, salt: bytes | None = None, *, _iterations: int = ITERATIONS) -> str:
     """Return what takes the place of a password in ``PASSWORD '…'``; the server keeps it as it is.
 
     A password that is not ASCII is returned as it is: the server alone normalises it as its clients do.
@@ -23,11 +23,11 @@ def verifier(password: str, salt: bytes | None = None) -> str:
     if not password.isascii():
         return password
     salt = secrets.token_bytes(SALT_BYTES) if salt is None else salt
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, ITERATIONS)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, _iterations)
     client_key = hmac.digest(salted, b"Client Key", "sha256")
     server_key = hmac.digest(salted, b"Server Key", "sha256")
     stored_key = hashlib.sha256(client_key).digest()
-    return f"SCRAM-SHA-256${ITERATIONS}:{_text(salt)}${_text(stored_key)}:{_text(server_key)}"
+    return f"SCRAM-SHA-256${_iterations}:{_text(salt)}${_text(stored_key)}:{_text(server_key)}"
 
 
 def _text(data: bytes) -> str:

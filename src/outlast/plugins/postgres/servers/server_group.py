@@ -17,6 +17,7 @@ from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems import maintenance
+from outlast.systems._kept_probes import probe
 from outlast.systems.base import NodeView, Role
 from outlast.systems.credentials import Credentials
 from outlast.systems.probes import leadership_trouble
@@ -35,9 +36,14 @@ Look = tuple[views.ServerView | None, tuple[views.StandbyView, ...]]
 """What a node's server says of itself and of the standbys that stream from it; None: it does not answer."""
 
 
+async def _look(connection: views.Connection) -> Look:
+    return await views.server_view(connection), await views.standby_views(connection)
+
+
 class ServerGroup(ProbedServers):
     """The nodes of a lab that run PostgreSQL, reached through their published ports."""
 
+    _prepares_probes = True
     _config_files: tuple[str, ...] = ("data/*.conf", "data/postmaster.opts")
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
@@ -93,12 +99,12 @@ class ServerGroup(ProbedServers):
             return None, ()
         try:
             async with asyncio.timeout(LOOK_TIMEOUT_S + 0.5):
-                connection = await self.connect(node)
-                try:
-                    shown = await views.server_view(connection)
-                    return shown, await views.standby_views(connection)
-                finally:
-                    await connection.close()
+                return await probe(
+                    host.folder,
+                    lambda: self.connect(node),
+                    lambda connection: views.within(connection, _look(connection), LOOK_TIMEOUT_S + 0.5),
+                    psycopg.Error,
+                )
         except (psycopg.Error, OSError, TimeoutError):
             return None, ()
 

@@ -41,6 +41,7 @@ class SqlWorkload(Workload):
     values_sql: ClassVar[str] = ""
     """The final read: a query of one bigint column, sorted, without nulls. Empty if there is none."""
     names_timelines: ClassVar[bool] = True
+    _uses_libpq = True
     _worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast.plugins.postgres.clients.sql_worker")
 
     @property

@@ -24,6 +24,7 @@ _LIBPQ_CONNECT_LEAST_S: Final = 2
 class ProgramWorkload(SqlWorkload):
     """Runs a program with the connection settings in its environment, and records what its output reports."""
 
+    _uses_libpq = False
     worker_module: ClassVar[str] = "outlast.plugins.postgres.clients.own_program"
     names_timelines: ClassVar[bool] = False
     restarts: ClassVar[bool] = False
