@@ -185,6 +185,9 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return what ``outlast drill --packed`` needs to run this cluster without the user's files, if anything."""
         return b""
 
+    _extra_start_s = 0.0
+    """How much longer than most its labs take to start."""
+
     def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
         """Return the cluster whose simulation proposes drills for this one."""
         return spec

@@ -22,16 +22,31 @@ GIB = 1 << 30
     ("phases", "cores", "free", "room"),
     [
         ([], 0.5, 0, 1),
-        ([LabPhase.STARTING], 2, 20, 0),
-        ([LabPhase.RESTARTING], 2, 20, 0),
+        ([], 2, 20, 2),
+        ([LabPhase.STARTING, LabPhase.FAULT], 2, 20, 0),
+        ([LabPhase.RESTARTING, LabPhase.FAULT], 2, 20, 0),
         ([LabPhase.FAULT] * 5, 2, 20, 1),
         ([LabPhase.RECOVERING] * 3, 2, 20, 0),
-        ([], 16, 60, 15),
+        ([], 16, 60, 16),
         ([LabPhase.STARTING] * 2, 16, 3, 1),
     ],
 )
 def test_many_labs_wait_at_once_but_few_start(phases, cores, free, room):
     assert room_for(phases, cores, free * GIB) == room
+
+
+@pytest.mark.parametrize(
+    ("others", "idle", "room"),
+    [
+        ([LabPhase.STARTING], 0.7, 1),
+        ([LabPhase.STARTING], 0.3, 0),
+        ([LabPhase.STARTING], float("-inf"), 0),
+        ([LabPhase.STARTING] * 2, 1.5, 0),
+        ([LabPhase.RESTARTING], 1.2, 0),
+    ],
+)
+def test_idle_time_is_used_unless_a_restart_needs_it(others, idle, room):
+    assert room_for([LabPhase.FAULT, *others], 2, 20 * GIB, idle) == room
 
 
 @pytest.mark.parametrize(

@@ -5,13 +5,16 @@ from __future__ import annotations
 import contextlib
 import math
 import secrets
+import time
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from outlast.config import ClusterSpec
+from outlast.experiments.assess.experiment import _CPU_BOUND
 from outlast.experiments.campaigns import _capacity
 from outlast.experiments.campaigns._forked_runs import ForkServer
 from outlast.experiments.campaigns.executor import LAB_BYTES, Executor
@@ -31,15 +34,18 @@ class LabPhase(StrEnum):
 
 
 CORES: Final = {
-    LabPhase.STARTING: 1.05,
+    LabPhase.STARTING: 1.0,
     LabPhase.RESTARTING: 1.0,
     LabPhase.FAULT: 0.15,
     LabPhase.RECOVERING: 0.35,
     LabPhase.WATCHING: 0.2,
 }
-"""What is reserved for a lab in each phase."""
+"""What is reserved for a lab in each phase, enough for a slow machine."""
+START_CORES: Final = 0.55
+"""A lab also starts without a reservation if this much has been idle for WINDOW_S."""
+WINDOW_S: Final = 3.0
 RESTART_S: Final = 4.0
-"""After a crash, downtime depends on CPU time and not on a timeout. It gets a core to itself for this long."""
+"""The downtime of a crash or a switchover depends on CPU time. It gets a core to itself for this long."""
 RECOVERY_S: Final = 10.0
 """After a fault is healed, a node is busy for about this long. A cluster that takes longer is mostly waiting."""
 BACK_OFF: Final = 0.7
@@ -49,7 +55,7 @@ def phase_of(live: Live | None) -> LabPhase:
     """Return the phase of a run from what it has published."""
     if live is None or not live.faults:
         return LabPhase.STARTING
-    if any(one.fault == "process_kill" and live.elapsed_s < one.at_s + RESTART_S for one in live.faults):
+    if any(one.fault in _CPU_BOUND and live.elapsed_s < one.at_s + RESTART_S for one in live.faults):
         return LabPhase.RESTARTING
     if live.faults_active:
         return LabPhase.FAULT
@@ -57,12 +63,19 @@ def phase_of(live: Live | None) -> LabPhase:
     return LabPhase.RECOVERING if live.elapsed_s < healed_s + RECOVERY_S else LabPhase.WATCHING
 
 
-def room_for(phases: Iterable[LabPhase], cores: float, free_bytes: int) -> int:
+def room_for(phases: Iterable[LabPhase], cores: float, free_bytes: int, idle_cores: float = 0.0) -> int:
     """Return how many more labs can start beside some others. The first always can."""
     phases = list(phases)
-    by_cpu = math.floor((cores - sum(CORES[phase] for phase in phases)) / CORES[LabPhase.STARTING])
-    by_memory = free_bytes // LAB_BYTES - phases.count(LabPhase.STARTING)
-    return max(int(not phases), min(by_cpu, by_memory))
+    starting = phases.count(LabPhase.STARTING)
+    unreserved = (cores - sum(CORES[phase] for phase in phases)) / CORES[LabPhase.STARTING]
+    idle = min((idle_cores - phases.count(LabPhase.RESTARTING)) / START_CORES, cores - starting)
+    return max(int(not phases), min(math.floor(max(unreserved, idle)), free_bytes // LAB_BYTES - starting))
+
+
+@dataclass(frozen=True, slots=True)
+class _Started:
+    words: Sequence[str]
+    started_s: float
 
 
 class LocalLabs:
@@ -71,23 +84,36 @@ class LocalLabs:
     def __init__(self, server: ForkServer, jobs: int | None, stores: Path) -> None:
         self._server, self._jobs, self._stores = server, jobs, stores
         self._cores = _capacity.cores()
-        self._runs: dict[Path, Sequence[str]] = {}
+        self._load = _capacity.LoadMeter(WINDOW_S)
+        self._runs: dict[Path, _Started] = {}
+        self._cpu_bound: set[str] = set()
 
     @property
     def places(self) -> int:
         """The runs in progress, and those that may start now."""
-        return self._jobs or len(self._runs) + room_for(
-            map(_phase, self._runs), self._cores, _capacity.free_bytes()
-        )
+        if self._jobs:
+            return self._jobs
+        phases, idle = list(map(_phase, self._runs)), self._cores - self._load.busy_cores()
+        for run, phase in zip(self._runs.values(), phases, strict=True):
+            # A lab that starts now would be at its busiest when such a drill injects its fault.
+            needs_core = phase is LabPhase.STARTING and not self._cpu_bound.isdisjoint(run.words)
+            idle -= needs_core + (
+                time.monotonic() < run.started_s + WINDOW_S
+            )  # the second is not measured yet
+        return len(phases) + room_for(phases, self._cores, _capacity.free_bytes(), idle)
+
+    def protect(self, drill_file: str) -> None:
+        """Keep a core free for the fault of a drill that is about to be run."""
+        self._cpu_bound.add(drill_file)
 
     def phase(self, drill_file: str) -> LabPhase | None:
         """Return the phase of a drill, or None unless it is running."""
-        return next((_phase(folder) for folder, words in self._runs.items() if drill_file in words), None)
+        return next((_phase(folder) for folder, run in self._runs.items() if drill_file in run.words), None)
 
     async def run(self, words: Sequence[str]) -> RunEnd:
         """See Executor. After a run that overload has spoilt, fewer run at once."""
         folder, cores = self._stores / secrets.token_hex(4), self._cores
-        self._runs[folder] = words
+        self._runs[folder] = _Started(words, time.monotonic())
         try:
             end = await self._server.run(words, folder)
         finally:

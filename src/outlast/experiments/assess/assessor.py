@@ -18,6 +18,7 @@ from outlast.config.writing import written
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
 from outlast.experiments.assess._drill_files import DrillFiles
+from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
     FailureCase,
@@ -28,7 +29,7 @@ from outlast.experiments.assess.cases import (
 )
 from outlast.experiments.assess.experiment import Experiment, experiment_of, under_remedy
 from outlast.experiments.assess.outcome import RunOutcome, outcome_of
-from outlast.experiments.assess.schedule import Estimates, next_trial, wishes
+from outlast.experiments.assess.schedule import OVERHEAD_S, Estimates, _for_throughput, next_trial, wishes
 from outlast.experiments.campaigns.executor import Executor
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import (
@@ -103,7 +104,7 @@ class Assessor:
         self._request, self._progress = request, progress
         self._spec = spec = _on_free_ports(request.spec)
         self._started = timestamp()
-        self._estimates = Estimates()
+        self._estimates = Estimates(OVERHEAD_S + system(spec.system)._extra_start_s)
         self._cases: list[FailureCase] = []
         self._refused: list[UntestedItem] = []
         self._lacks_essential = False
@@ -278,12 +279,19 @@ class Assessor:
         first = self._cases[0].first
         if not first.outcomes and not first.is_running:
             return first  # the budget was accepted for it
-        return next_trial(self._cases, self._estimates, self._left_s, places)
+        trial = next_trial(self._cases, self._estimates, self._left_s, places)
+        return (
+            _for_throughput(trial, self._cases, self._estimates, self._left_s)
+            if trial and places > 1
+            else trial
+        )
 
     async def _run_trial(self, trial: Trial, labs: Executor) -> None:
         experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
         seed = self._request.seed + len(trial.outcomes)
         self._files.write(trial)
+        if isinstance(labs, LocalLabs) and experiment._is_cpu_bound:
+            labs.protect(trial.file)
         self._report(f"running{' again' if trial.outcomes else ''}: {label}")
         try:
             end = await labs.run(

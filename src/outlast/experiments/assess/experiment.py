@@ -14,6 +14,7 @@ from outlast.run.prepare import plan_drill
 from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
+_CPU_BOUND: Final = ("process_kill", "switchover")
 REJOIN_S: Final = 6.0
 """The usual time from the last heal until a drill has shown recovery."""
 
@@ -43,6 +44,14 @@ class Experiment:
     def measures_rto(self) -> bool:
         """Whether its outage is the cluster's recovery time, and not simply the length of its faults."""
         return _measures_rto(self.failure)
+
+    @property
+    def _is_cpu_bound(self) -> bool:
+        """Whether its downtime is work, such as crash recovery, and not the wait for a timeout."""
+        timeline = self.drill.timeline
+        return any(
+            (one.fault or one.action) in _CPU_BOUND and "process" not in one.params for one in timeline
+        )
 
     @property
     def faulty_s(self) -> float:

@@ -30,8 +30,8 @@ RUNS_MAX: Final = 3
 class Estimates:
     """How long runs take, corrected by those that have ended on this machine."""
 
-    def __init__(self) -> None:
-        self._overheads_s = [OVERHEAD_S]
+    def __init__(self, overhead_s: float = OVERHEAD_S) -> None:
+        self._overheads_s = [overhead_s]
 
     def of(self, experiment: Experiment) -> float:
         """Return the expected seconds of a run."""
@@ -67,6 +67,23 @@ def next_trial(
     needs_s = [estimates.of(remedy.experiment) for remedy in urgent]
     reserve_s = 2 * max(*needs_s, sum(needs_s) / places)
     return urgent[0] if left_s - estimates.of(trial.experiment) < reserve_s else trial
+
+
+def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estimates, left_s: float) -> Trial:
+    """Reorder the standard failures while none has a finding, and all would fit even one after another.
+
+    The longest come first, so that no long wait is left for the end. Those that need a free core run at either end,
+    when the machine has one anyway. They are short, so that also gives an early result.
+    """
+    standard = [case.first for case in cases if case.suspicion is None]
+    queued = [one for one in standard if not one.outcomes and not one.is_running]
+    if not any(one is trial for one in queued) or grouped(cases):
+        return trial
+    if sum(estimates.of(one.experiment) for one in queued) > left_s:
+        return trial
+    if len(queued) == len(standard) - 1:
+        return next((one for one in queued if one.experiment._is_cpu_bound), trial)
+    return max(queued, key=lambda one: (not one.experiment._is_cpu_bound, one.experiment.load_s))
 
 
 def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import re
+import time
+from collections import deque
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -22,6 +25,31 @@ def cores(root: Path = _ROOT) -> float:
         if len(quota) == 2 and quota[0].isdecimal():
             limits.append(int(quota[0]) / int(quota[1]))
     return min(limits)
+
+
+class LoadMeter:
+    """Measures how busy the usable cores are, whoever uses them. Ask it at least once in a window."""
+
+    def __init__(self, window_s: float) -> None:
+        self._window_s = window_s
+        self._samples: deque[tuple[float, float]] = deque()
+
+    def busy_cores(self) -> float:
+        """Return the mean number of busy cores in the last window; infinity until there was one."""
+        usable, now_s, samples = (
+            {f"cpu{number}" for number in os.sched_getaffinity(0)},
+            time.monotonic(),
+            self._samples,
+        )
+        rows = (line.split() for line in Path("/proc/stat").read_text().splitlines())
+        idle_s = sum(int(row[4]) for row in rows if row[0] in usable) / os.sysconf("SC_CLK_TCK")
+        samples.append((now_s, idle_s))
+        while len(samples) > 1 and now_s - samples[1][0] >= self._window_s:
+            samples.popleft()
+        then_s, idle_then_s = samples[0]
+        if now_s - then_s < self._window_s:
+            return math.inf
+        return len(usable) - (idle_s - idle_then_s) / (now_s - then_s)
 
 
 def free_bytes(root: Path = _ROOT) -> int:

@@ -54,6 +54,7 @@ class AsWrittenSystem(System[StackCluster]):
     """Your own configuration files, unchanged, on sealed hosts."""
 
     name = SYSTEM
+    _extra_start_s = 10.0
     cluster_type = SwitchableStack
     workload = "append"
     fails_over_slowly = True
