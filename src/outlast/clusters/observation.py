@@ -27,8 +27,8 @@ from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
 CALM_SAMPLE_S: Final = 0.25
-"""Between two queries of a standby while nothing changes. A primary is always sampled at the full rate: what its
-commits wait for explains lost writes."""
+"""Between two queries of a standby or the DCS while nothing changes. A primary is always sampled at the full rate:
+what its commits wait for explains lost writes."""
 CALM_AFTER_NS: Final = 3 * NS_PER_S
 LOOK_SHARE: Final = 4.0
 """A pause is at least this many times as long as the probe before it."""
@@ -123,8 +123,11 @@ class Observer:
 
     async def pause(self, *, may_slow_down: bool = False) -> None:
         """Wait until a node's next sample: briefly after any change, and while every sample is kept."""
+        await asyncio.sleep(self._calm_pause_s() if may_slow_down else SAMPLE_S)
+
+    def _calm_pause_s(self) -> float:
         is_calm = self._keep_ns >= CALM_SAMPLE_S * NS_PER_S and now_ns() - self._changed_ns > CALM_AFTER_NS
-        await asyncio.sleep(CALM_SAMPLE_S if may_slow_down and is_calm else SAMPLE_S)
+        return CALM_SAMPLE_S if is_calm else SAMPLE_S
 
     async def _watch_view(self, nodes: Collection[str]) -> None:
         """Note what the view shows of each node, for a cluster that has no probe of its own."""
@@ -153,7 +156,7 @@ class Observer:
                 if holder:
                     self.note(NodeObservation(now_ns(), holder, "dcs", "primary", 0, 0, "held"))
                 last = holder
-            await asyncio.sleep(max(SAMPLE_S, LOOK_SHARE * seconds_between(start, now_ns())))
+            await asyncio.sleep(max(self._calm_pause_s(), LOOK_SHARE * seconds_between(start, now_ns())))
 
     async def _watch_balancer(self, cluster: DetachesNodes) -> None:
         """Note each change of a node between the states ``attached`` and ``detached``."""

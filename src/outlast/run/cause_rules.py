@@ -154,10 +154,19 @@ def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
             yield str(member.get("name")), "proxy" if is_proxy else kind
 
 
+def _data(path: Path) -> object:
+    """Every run reads the shipped rules, so they get libyaml, which is eight times as fast but reads YAML 1.1."""
+    import yaml  # type: ignore[import-untyped]  # comes with Patroni
+
+    if yaml.__with_libyaml__ and path.is_relative_to(Path(__file__).parents[1]):
+        return yaml.load(path.read_bytes(), yaml.CSafeLoader)
+    return read_document(path).data
+
+
 def _read(path: Path) -> CauseFile:
     """Return a file's rules. A broken file is skipped with a warning: rules explain a verdict and never change it."""
     try:
-        return TypeAdapter(CauseFile).validate_python(read_document(path).data)
+        return TypeAdapter(CauseFile).validate_python(_data(path))
     except ConfigError as error:
         problem = error.message
     except ValidationError as error:

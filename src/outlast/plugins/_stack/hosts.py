@@ -17,6 +17,7 @@ from outlast.hosts.netns.wires import BRIDGE
 from outlast.plugins._stack import programs, roots
 from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.guest import client as guest_client
 from outlast.plugins._stack.guest import firmware, store
 from outlast.plugins._stack.guest.seal import SealPlan
 from outlast.plugins._stack.model import Stack, StackHost
@@ -40,7 +41,9 @@ async def run_on(
     host: Host, *argv: str, user: str = "root", timeout_s: float = TIMEOUT_S, stdin: bytes = b""
 ) -> Completed:
     """Run a command inside a host's seal, or one of ``guest.commands._enter``. Raises TimeoutError or HostError."""
-    program = Program(argv[0], [str(host.folder / "enter"), "-u", user, "--", *argv], "log/commands.log")
+    words = [f"{guest_client.__name__}:forked", str(host.folder / "enter"), "-u", user, "--", *argv]
+    # The quotes keep this process from being taken for the program itself.
+    program = Program(f"'{argv[0]}'", words, "log/commands.log", module=True, host_time=False)
     return await host.run(program, timeout_s=timeout_s, stdin=stdin)
 
 
@@ -102,7 +105,7 @@ async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
     await _ip(clients, _network("eth0", [client], routes))
     if authority:
         await clients.put(AUTHORITY, authority.certificate)
-    await lab.preload([firmware.__name__])
+    await lab.preload([firmware.__name__, guest_client.__name__])
 
 
 async def _make_host(

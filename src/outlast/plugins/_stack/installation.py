@@ -26,7 +26,7 @@ from outlast.plugins._stack.programs import INSTALLING
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.run.node_logs import end_of
-from outlast.sdk import ClusterError, Program, Progress, StalledError, wait_for
+from outlast.sdk import ClusterError, Program, Progress, StalledError, scaled, wait_for
 from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import Unmet, stop_polling
@@ -252,7 +252,7 @@ class Installation:
             return ""
         # Each call of patronictl takes a second of CPU time, so the log gets two loops to show the assignment.
         loop_s = number(dynamic_settings(self._stack).get("loop_wait"), 10)
-        self._ask_dcs_at_s = min(self._ask_dcs_at_s, time.monotonic() + 2 * loop_s)
+        self._ask_dcs_at_s = min(self._ask_dcs_at_s, time.monotonic() + scaled(2 * loop_s))
         is_pending = "Assigning synchronous standby status" in log and time.monotonic() < self._ask_dcs_at_s
         if not is_pending:
             done = await self._cluster.patronictl(self._nodes[0].name, "list", "--format", "json")

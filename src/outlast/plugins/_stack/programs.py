@@ -184,6 +184,7 @@ def supply_programs(host: StackHost, postgres: PostgresInstall) -> dict[str, Pat
         f"/usr/lib/locale/{name}.utf8": Path("C.utf8")
         for name in re.findall(r"\b([a-z]{2}_[A-Z]{2})\.(?i:utf-?8)", text)
     }
+    links["/etc/localtime"] = Path("/usr/share/zoneinfo/UTC")  # without it, initdb tries every time zone
     relative = os.path.relpath(postgres.bin_dir, "/usr")
     tools = {
         path.name

@@ -28,5 +28,11 @@ def main() -> int:
         return 255
 
 
+def forked() -> int:
+    """Run as a fork of the host's agent, which saves starting an interpreter. The first argument is a copy's path."""
+    del sys.argv[0]
+    return main()
+
+
 if __name__ == "__main__":
     sys.exit(main())

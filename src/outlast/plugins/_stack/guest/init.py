@@ -54,6 +54,7 @@ async def _serve(settings: InitSettings) -> None:
         _serve_watchdog()
     if settings["port"]:
         await _serve_loopback(settings["port"])
+    is_installed = Path(INSTALLED).exists()  # Outlast creates it as soon as it sees the socket
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
     listener.bind(f"/{CONTROL}")
     listener.listen(64)
@@ -61,16 +62,16 @@ async def _serve(settings: InitSettings) -> None:
         tasks.create_task(journal.serve_syslog())
         if settings["logs"]:
             tasks.create_task(journal.follow_files(settings["logs"]))
-        tasks.create_task(_start_services(manager))
+        tasks.create_task(_start_services(manager, is_installed=is_installed))
         while True:
             tasks.create_task(_answer(manager, (await loop.sock_accept(listener))[0]))
 
 
-async def _start_services(manager: ServiceManager) -> None:
+async def _start_services(manager: ServiceManager, *, is_installed: bool) -> None:
     by_hand = Path(BY_HAND).read_text().split() if Path(BY_HAND).exists() else ()
     for name in by_hand:
         journal.log("systemd", f"{name}.service is not enabled")
-    await manager.start(["ssh", *(manager.enabled() if Path(INSTALLED).exists() else ())], without=by_hand)
+    await manager.start(["ssh", *(manager.enabled() if is_installed else ())], without=by_hand)
     with contextlib.suppress(OSError):
         Path("/", BOOTED).touch()
 
