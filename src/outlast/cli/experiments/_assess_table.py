@@ -67,7 +67,7 @@ def drawn(headline: str, rows: Sequence[TrialStatus], height: int) -> Group:
         expand=True,
     )
     for row in (row for row in rows if row in kept):
-        left = "" if row.left_s is None else f"{row.left_s:.0f} s" if row.left_s >= 1 else "?"
+        left = "" if row.left_s is None else f"{row.left_s:.0f} s" if row.left_s >= 1 else "late"
         table.add_row(row.text, left, literal_text(row.label), style=_STYLES[row.state])
     hidden = [f"and {len(rows) - len(kept)} more"] * (len(rows) > len(kept))
     return Group(literal_text(f"assess: {headline}"), table, *hidden)

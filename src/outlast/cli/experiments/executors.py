@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import re
 from collections.abc import AsyncIterator, Callable
 from functools import partial
 from pathlib import Path
@@ -42,6 +43,10 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
         raise ConfigError(
             f"unknown executor {where!r}", key="--executor", hint="use local or dask://HOST:PORT"
         )
+    if (port := re.search(r":([^]:/]*)/?$", address)) and not (
+        port[1].isdecimal() and 0 < int(port[1][:9]) < 65536
+    ):
+        raise ConfigError(f"{port[1]!r} is not a port number", key="--executor", hint="use dask://HOST:PORT")
     require("dask")
     from outlast.experiments.campaigns.dask_executor import DaskExecutor, connected
 

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Final, Literal
 
 from outlast.clock import now_ns, seconds_between
 from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess.cases import FailureCase, Trial, settings_text
 from outlast.experiments.assess.schedule import Estimates
 from outlast.experiments.campaigns.executor import Executor
+from outlast.history.assessment import FindingKind
+
+_WORDS: Final = {FindingKind.NEEDLESS_FAILOVER: "needless demotion"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,13 +35,18 @@ def statuses(cases: Sequence[FailureCase], estimates: Estimates, labs: Executor)
     """Yield a row for each standard failure, and for each fix and suspect that has started."""
     for case in cases:
         for trial in (case.first, *(one for one in case._trials.values() if isinstance(one, Trial))):
-            label = label_of(trial)
+            # A narrow terminal cuts off the end, so the fix comes first.
+            label = (
+                f"  with {settings_text(trial.settings)}: " * bool(trial.settings) + trial.experiment.title
+            )
             if trial.is_running:
                 phase = labs.phase(trial.file) if isinstance(labs, LocalLabs) else None
                 left_s = estimates.of(trial.experiment) - seconds_between(trial._started_ns, now_ns())
                 yield TrialStatus(label, "running", phase or "running", max(0.0, left_s))
             elif kinds := dict.fromkeys(kind for outcome in trial.outcomes for kind in outcome.found):
-                yield TrialStatus(label, "found", ", ".join(kind.replace("_", " ") for kind in kinds))
+                yield TrialStatus(
+                    label, "found", ", ".join(_WORDS.get(kind, kind.replace("_", " ")) for kind in kinds)
+                )
             elif trial.is_complete:
                 yield TrialStatus(label, "passed", "passed")
             elif trial.outcomes:

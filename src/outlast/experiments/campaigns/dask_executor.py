@@ -98,6 +98,11 @@ async def connected(address: str) -> AsyncIterator[tuple[Client, int]]:
             stack.push_async_callback(client.close)
             await client
         except (OSError, ValueError, TypeError) as error:
+            if isinstance(error, TypeError) and address.startswith("tls:"):
+                raise UnavailableError(
+                    "Dask has no TLS certificates",
+                    hint="set ca-file, client.cert and client.key under distributed.comm.tls in Dask's configuration",
+                ) from error
             raise UnavailableError(f"cannot connect to the Dask scheduler at {address}: {error}") from error
         places = await _places(client)
         if not places:
