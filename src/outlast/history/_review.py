@@ -1,0 +1,26 @@
+"""What the review of a cluster's files finds without running them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReviewItem:
+    """One remark on the user's files.
+
+    Attributes:
+        line: The line that is wrong, or that of the section in which something is missing.
+        severity: An ``error`` fails the assessment.
+        summary: What the file says. It names the setting.
+        rule: The name of the check, which stays the same between releases.
+    """
+
+    file: str
+    line: int | None
+    severity: Literal["error", "warning", "note"]
+    summary: str
+    consequence: str = ""
+    correction: str = ""
+    rule: str = ""
