@@ -32,6 +32,7 @@ nav:
       - tutorial/your-ci.md
   - Guides:
       - guides/assess.md
+      - guides/review.md
       - guides/write-a-drill.md
       - guides/test-your-application.md
       - guides/driver-settings.md

@@ -1,0 +1,112 @@
+"""Reviews the user's files without running anything, and corrects the errors that have a mechanical correction."""
+
+from __future__ import annotations
+
+from codecs import BOM_UTF8
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from difflib import SequenceMatcher
+from io import BytesIO
+from pathlib import Path
+from typing import Final
+
+from outlast.config.snapshot import FileSnapshot
+from outlast.history._review import ReviewItem
+from outlast.plugins._stack.directory import has_hosts, read_directory
+from outlast.plugins._stack.loose import place
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.patches import patched
+from outlast.plugins._stack.review.files import content_of, read_files, text_of
+from outlast.plugins._stack.services import running, supply_units
+from outlast.plugins.patroni import _review as patroni
+from outlast.plugins.pgpool import _review as pgpool
+from outlast.plugins.postgres._review import proxies, servers
+from outlast.plugins.postgres._review.model import FileReview, FileSetting, shipped
+from outlast.plugins.postgres.editing.editor import NotEditableError
+from outlast.plugins.repmgr import _review as repmgr
+from outlast.sdk import ConfigError
+
+_MANAGERS: Final = (patroni, repmgr, pgpool)
+_SEVERITIES: Final = ("error", "warning", "note")
+_EDITS_MAX: Final = 50
+"""For each file."""
+
+
+def review_files(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> tuple[ReviewItem, ...]:
+    """Return what is wrong or risky in some files, errors first. patch: diffs to apply. Raises ConfigError."""
+    with patched(patch or {}).active():
+        found = _review(paths).found
+    return tuple(
+        sorted(found, key=lambda one: (_SEVERITIES.index(one.severity), one.file, one.line or 0, one.summary))
+    )
+
+
+def corrected_files(paths: Sequence[str]) -> dict[str, bytes]:
+    """Return the new content of each file in which an error can be corrected. Raises ConfigError."""
+    snapshot, corrected, tried = FileSnapshot(), dict[str, bytes](), set[tuple[str, str]]()
+    with snapshot.active():
+        # An edit moves lines and may settle other errors, so a file is reviewed again after each.
+        for _ in range(_EDITS_MAX):
+            changed: set[Path] = set()
+            for item, edit in _review(paths).found.items():
+                if (
+                    edit
+                    and Path(item.file).resolve() not in changed
+                    and (item.file, item.summary) not in tried
+                ):
+                    tried.add((item.file, item.summary))
+                    with suppress(NotEditableError):
+                        if (new := edit(old := text_of(item.file))) != old:
+                            corrected[item.file] = _encoded(content_of(item.file), old, new)
+                            snapshot.add(item.file, corrected[item.file])
+                            changed.add(Path(item.file).resolve())
+            if not changed:
+                break
+    return corrected
+
+
+def _encoded(content: bytes, old: str, new: str) -> bytes:
+    """Return a new text with the file's line endings. Unchanged lines keep their bytes."""
+    raw, before, after = (
+        BytesIO(one).readlines() for one in (content.removeprefix(BOM_UTF8), old.encode(), new.encode())
+    )
+    ending, parts = b"\r\n" if b"\r\n" in content else b"\n", [BOM_UTF8] * content.startswith(BOM_UTF8)
+    for action, start, end, first, last in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
+        parts += (
+            raw[start:end] if action == "equal" else [one.replace(b"\n", ending) for one in after[first:last]]
+        )
+    return b"".join(parts)
+
+
+def _placed(paths: Sequence[str]) -> Stack:
+    """Unlike ``read_stack``, this does not ask whether the lab can run the files. Raises ConfigError."""
+    stack = read_directory(paths[0]) if len(paths) == 1 and has_hosts(paths[0]) else place(paths)
+    for host in stack.hosts:
+        supply_units(host)
+    for service in running(stack, "patroni"):
+        service.yaml()
+    return stack
+
+
+def _review(paths: Sequence[str]) -> FileReview:
+    modules = (__file__, servers.__file__, *(one.__file__ for one in _MANAGERS))
+    books = [shipped(Path(str(file)).with_name("rules.yaml")) for file in modules]
+    rules, rollouts = (
+        {name: one for book in books for name, one in book[part].items()} for part in ("rules", "rollouts")
+    )
+    review, stack = FileReview(rules, rollouts), None
+    try:
+        stack, review.is_one_cluster = _placed(paths), True
+    except ConfigError as error:
+        review.add("not-placed", FileSetting("", error.file or paths[0], error.line), reason=error.reason)
+    read_files(review, paths, stack)
+    for manager in _MANAGERS:
+        manager.check(review)
+    if not stack:
+        for file in review.of("postgresql"):
+            servers.check_parameters(review, file, patroni=bool(review.of("patroni")))
+        for file in review.of("pg_hba"):
+            servers.check_hba(review, list(file.entries.values()))
+    servers.check_logins(review)
+    proxies.check_proxies(review)
+    return review

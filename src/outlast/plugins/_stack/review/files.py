@@ -1,0 +1,251 @@
+"""Reads the user's files for a review. The stack tells which host uses a file, but its copies are never read."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import yaml  # type: ignore[import-untyped]  # comes with Patroni
+
+from outlast.plugins._stack.directory import has_hosts, read_file
+from outlast.plugins._stack.facts import host_facts
+from outlast.plugins._stack.gaps import ADDRESS, code_of
+from outlast.plugins._stack.loose.files import LooseFile, _kind, _listed
+from outlast.plugins._stack.loose.patroni import _SEED
+from outlast.plugins._stack.loose.stores import _option
+from outlast.plugins._stack.model import Stack, StackHost
+from outlast.plugins._stack.services import HostService, _usual_config, dig, services_of
+from outlast.plugins.postgres._review.model import YAML_KINDS, FileReview, FileSetting, FileSettings
+from outlast.sdk import ConfigError, Source
+
+_KINDS: Final = {"repmgrd": "repmgr", "postgres": "postgresql"}
+_ASSIGNMENT: Final = re.compile(r"\s*([%\w*.-]+)\s*=?\s*(?:'((?:[^'\\]|\\.|'')*)'|([^#]*))")
+_STORE_OPTIONS: Final = (
+    *("name", "data-dir", "initial-cluster", "initial-cluster-state", "initial-cluster-token", "enable-v2"),
+    *("listen-client-urls", "listen-peer-urls", "initial-advertise-peer-urls", "advertise-client-urls"),
+    *(
+        "election-timeout",
+        "heartbeat-interval",
+        "force-new-cluster",
+        "unsafe-no-fsync",
+        "bootstrap-expect",
+        "server",
+    ),
+)
+
+
+def content_of(file: str) -> bytes:
+    """Return a user's file, with any patch applied. Raises ConfigError."""
+    found = read_file(Stack(file), Path(file), Path("/"))
+    return found.content if found else b""
+
+
+def text_of(file: str) -> str:
+    """Return that file as text with Unix line endings."""
+    return content_of(file).decode("utf-8-sig", errors="replace").replace("\r\n", "\n")
+
+
+def read_files(review: FileReview, paths: Sequence[str], stack: Stack | None) -> None:
+    """Add the files to a review. stack: None if they could not be placed on hosts. Raises ConfigError."""
+    by_host = stack is not None and len(paths) == 1 and has_hosts(paths[0])
+    if stack:
+        _read_hosts(review, stack, by_host=by_host)
+    used = {
+        os.path.realpath(one.file) for file in review.files for one in (file.root, *file.entries.values())
+    }
+    for path, root in () if by_host else _listed(paths):
+        if os.path.realpath(path) in used or not (file := read_file(Stack(""), path, root)):
+            continue
+        used.add(os.path.realpath(path))
+        loose = LooseFile(file)
+        review.variables.update(loose.find(r"\bPATRONI_\w+"))
+        try:
+            kind = _kind(loose)
+        except ConfigError as error:
+            review.add("not-reviewed", FileSetting("", str(path), error.line), reason=error.reason)
+            continue
+        if kind == "hosts":
+            for address, *names in map(str.split, loose.find(rf"^(?!127\.){ADDRESS.pattern}.*")):
+                review.addresses |= {name: [address] for name in names}
+        elif kind in ("unit", "compose") and loose.find(_option("initial-cluster")):
+            _add(review, FileSetting("etcd", str(path), 1, is_certain=kind == "unit"))
+        elif kind and (not stack or kind == "consul"):
+            _add(review, FileSetting(kind, str(path), 1))
+        elif kind not in ("", "unit", "compose", "sysctl"):
+            review.add("not-reviewed", FileSetting("", str(path)), reason="no host is known to use it")
+
+
+def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
+    for host in stack.hosts:
+        addresses, services = [str(one.ip) for one in host.addresses], services_of(host)
+        names = [host.name, *addresses, *(name for name, at in stack.names.items() if at in addresses)]
+        review.lab_hosts |= dict.fromkeys(names, host.name)
+        review.addresses |= dict.fromkeys(names if by_host else (), addresses)
+        programs = {one.program for one in services}
+        review.node_count += bool(programs & {"patroni", "postgres"})
+        for service in services:
+            review.variables.update(service.unit.environment(host.text) if by_host else ())
+            _check_unit(review, service, programs)
+            if service.program == "patroni" or (service.program == "postgres" and "patroni" not in programs):
+                _read_server(review, service)
+            others = service.unit.all("EnvironmentFile") if service.program == "etcd" else []
+            path = next(
+                (one.lstrip("-") for one in (service.config, *others) if _origin(host, one.lstrip("-"))), ""
+            )
+            if path and service.program not in ("", "postgres"):
+                _add(
+                    review,
+                    FileSetting(_KINDS.get(service.program, service.program), _origin(host, path), 1),
+                    host,
+                    path,
+                )
+        for program in (
+            sorted({"patroni", "repmgrd", "pgpool", "etcd", "haproxy", "keepalived"} - programs)
+            if by_host
+            else ()
+        ):
+            review.add(
+                "not-enabled",
+                FileSetting("unit", _origin(host, _usual_config(host, program)), 1),
+                program=program,
+            )
+    if stack.live_settings:
+        _add(review, FileSetting("patronictl", stack.live_settings.origin, 1))
+    own = len(review.of("patroni") or review.of("repmgr"))
+    if not (
+        by_host or review.of("pgpool") or (own == review.node_count and (own > 2 or review.of("haproxy")))
+    ):
+        review.node_count = 0
+
+
+def _origin(host: StackHost, path: str) -> str:
+    return host.files[path].origin if path in host.files else ""
+
+
+def _check_unit(review: FileReview, service: HostService, programs: set[str]) -> None:
+    entries = {
+        key: FileSetting("unit", _origin(service.host, one.path), one.line, (key,), one.value)
+        for key, lines in service.unit.directives.items()
+        for one in lines[-1:]
+    }
+    if (start := entries.get("ExecStart")) and start.file.endswith((".service", ".conf")):
+        facts = {name: service.program == name for name in ("patroni", "postgres")}
+        unit = FileSettings(replace(start, path=()), entries)
+        review.apply(
+            "unit",
+            unit,
+            daemon=service.program not in ("", "postgres"),
+            managed="patroni" in programs,
+            **facts,
+        )
+
+
+def _read_server(review: FileReview, service: HostService) -> None:
+    """Add the postgresql.conf and pg_hba.conf that a server uses."""
+    host, section = service.host, service.yaml().get("postgresql") if service.program == "patroni" else None
+    directories = [
+        str(dig(section, "config_dir")),
+        _SEED,
+        service.config.rpartition("/")[0] * (section is None),
+        host_facts(host)["data"],
+    ]
+
+    def find(stated: object, *names: str) -> str:
+        paths = (
+            [str(stated)]
+            if stated
+            else [os.path.normpath(f"{one}/{name}") for name in names for one in directories]
+        )
+        return next((path for path in paths if path in host.files), "")
+
+    main = find(dig(section, "custom_conf"), "postgresql.base.conf", "postgresql.conf")
+    root = FileSetting("postgresql", _origin(host, main), 1)
+    file = FileSettings(root, host=host.name)
+    for path in (main, find(None, "postgresql.auto.conf")):
+        _read_assignments(file, _origin(host, path), host, [path])
+    review.files.append(file)
+    if origin := _origin(
+        host, find(dig(section, "parameters", "hba_file") or file["hba_file"].text, "pg_hba.conf")
+    ):
+        _add(review, FileSetting("pg_hba", origin, 1), host)
+
+
+def _add(review: FileReview, root: FileSetting, host: StackHost | None = None, path: str = "") -> None:
+    file = FileSettings(root, text=text_of(root.file), host=host.name if host else "")
+    if root.kind in YAML_KINDS:
+        try:
+            file.entries = dict(_yaml_entries(review, file))
+        except ConfigError as error:
+            review.add(
+                "syntax", replace(root, line=error.line), sure=_is_broken(file.text), reason=error.reason
+            )
+            return
+    elif root.kind == "pg_hba":
+        for line in re.finditer(r"(?m)^[ \t]*\S(?:.*\\\n)*.*", code := code_of(file.text)):
+            number = code.count("\n", 0, line.start()) + 1
+            file.entries[str(number)] = replace(
+                root, line=number, path=("pg_hba",), value=line[0].replace("\\\n", "")
+            )
+    elif root.kind in ("etcd", "consul"):
+        code = re.sub(r'(?m)^[ \t]*"([\w-]+)"(.*?),?$', r"\1\2", code_of(file.text))  # JSON
+        for name in (
+            _STORE_OPTIONS if root.is_certain else ("initial-cluster",)
+        ):  # a Compose file has several members
+            for found in re.finditer(_option(name), code):
+                number, key = code.count("\n", 0, found.start()) + 1, re.split(r"[=:\s]", found[0])[0]
+                file.entries[name] = replace(root, line=number, path=(key,), value=found[1])
+    else:
+        _read_assignments(file, root.file, host or StackHost("", []), [path])
+    review.files.append(file)
+
+
+def _is_broken(text: str) -> bool:
+    """Return whether Patroni's own parser refuses a text."""
+    try:
+        yaml.safe_load(text)
+    except (yaml.YAMLError, ValueError, RecursionError):
+        return True
+    return False
+
+
+def _yaml_entries(review: FileReview, file: FileSettings) -> Iterator[tuple[str, FileSetting]]:
+    repeated: list[tuple[str, int]] = []
+    document = Source(file.root.file, file.text).yaml(repeated)
+    for key, line in repeated:
+        review.add("repeated-key", replace(file.root, line=line, path=(key,)))
+    waiting = [replace(file.root, value=document.data)]
+    for parent in waiting:  # grows while it is walked
+        value = dict(enumerate(parent.value)) if isinstance(parent.value, list) else parent.value
+        for key, inner in value.items() if isinstance(value, dict) else ():
+            path = (*parent.path, key)
+            waiting.append(replace(parent, line=document.place(path).line, path=path, value=inner))
+            name = ".".join(map(str, path))
+            yield name.lower() if "parameters" in path else name, waiting[-1]
+
+
+def _read_assignments(
+    file: FileSettings, origin: str, host: StackHost, seen: list[str], section: str = ""
+) -> None:
+    """Add the ``name = value`` lines of the last path in seen, and of the files that it includes."""
+    path = seen[-1]
+    for number, line in enumerate((text_of(origin) if origin else host.text(path)).split("\n"), start=1):
+        if header := re.match(r"\s*\[(\w+)\]", line):
+            section = f"{header[1]}."
+            file.entries[header[1]] = replace(file.root, file=origin, line=number)
+        elif entry := _ASSIGNMENT.match(line):
+            name, value = entry[1].lower(), (entry[2] or entry[3] or "").strip()
+            if re.fullmatch("%?include(_dir|_if_exists)?", name):
+                target = os.path.normpath(Path(path).parent / value)
+                for other in host.matching(f"{target}/*.conf") or host.matching(target):
+                    if other not in seen:
+                        seen.append(other)
+                        _read_assignments(file, _origin(host, other), host, seen, section)
+                if name.endswith("include") and target not in host.files:
+                    file.root = replace(file.root, is_certain=False)
+                    file.entries = {key: replace(one, is_certain=False) for key, one in file.entries.items()}
+            elif origin:
+                file.entries[section + name] = FileSetting(file.root.kind, origin, number, (name,), value)

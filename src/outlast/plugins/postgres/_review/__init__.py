@@ -1,0 +1,1 @@
+"""The review of PostgreSQL and its proxies, and the model that all reviews share."""

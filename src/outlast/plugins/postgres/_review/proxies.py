@@ -1,0 +1,277 @@
+"""Reviews HAProxy, PgBouncer and keepalived. Sources: their manuals, and Patroni's "Health check endpoints"."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.importers.base import At, Source, shown
+from outlast.errors import ConfigError
+from outlast.plugins.postgres._review.model import Edit, FileReview, FileSetting, FileSettings, ReviewedNode
+from outlast.plugins.postgres._review.servers import refusal
+from outlast.plugins.postgres.importers.conf_file import connection_options
+from outlast.plugins.postgres.importers.draft import is_address
+from outlast.plugins.postgres.importers.haproxy_file import (
+    _READ_NAME,
+    _WRITE_NAME,
+    WRITE,
+    WRITE_PATHS,
+    Section,
+    Server,
+    read_sections,
+)
+
+_LINE_END: Final = r"(?=\s*(#|$))"
+
+
+def _at(place: At, value: str | None = None) -> FileSetting:
+    return FileSetting("haproxy", place.file, place.line, (place.key,), value)
+
+
+def check_proxies(review: FileReview) -> None:
+    """Review all that stands between the clients and the nodes."""
+    for file in review.of("haproxy"):
+        try:
+            _check_haproxy(review, read_sections(Source(file.root.file, file.text)))
+        except ConfigError as error:
+            review.add("syntax", replace(file.root, line=error.line), sure=False, reason=error.reason)
+    if len(files := [one for one in review.files if one.root.kind == "haproxy"]) == 1:
+        review.add("single-proxy", files[0].root)
+    for file in review.of("pgbouncer"):
+        _check_pgbouncer(review, file)
+    _check_keepalived(review)
+
+
+def _asks_for_primary(backend: Section) -> bool:
+    """Patroni looks for these words anywhere in the path."""
+    return backend.path is not None and (
+        not backend.endpoint or any(one in backend.endpoint for one in WRITE_PATHS)
+    )
+
+
+def _check_haproxy(review: FileReview, sections: Sequence[Section]) -> None:
+    names = {one.name for one in sections if one.kind in ("backend", "listen")}
+    lines = [line for one in sections for line in one.lines if line.words[1:]]
+    for line in lines:
+        if (
+            line.words[0] in ("default_backend", "use_backend")
+            and line.words[1] not in names
+            and not re.search("[%$]", line.words[1])
+        ):
+            review.add("haproxy-no-backend", _at(line.at), sure=len(review.of("haproxy")) == 1)
+    binds = [
+        _at(one.at, re.sub(r"^(\*|0\.0\.0\.0):", ":", one.words[1]))
+        for one in lines
+        if one.words[0] == "bind"
+    ]
+    review.expect_unique("haproxy-shared-port", binds)
+    backends = [one for one in sections if one.servers and one.leads_to in ("postgresql", "pooler")]
+    writers = [one for one in backends if _asks_for_primary(one) and not one.is_inverted]
+    for backend in backends:
+        review.expect_unique("haproxy-server-name", [_at(one.at, one.name) for one in backend.servers])
+        if (mode := backend.last("mode")) and mode.words[-1] == "http":
+            edit = _at(mode.at).substitute("http", "tcp") if mode in backend.lines else None
+            review.add("haproxy-mode", _at(mode.at), edit, backend=backend.name)
+        is_named = bool(_WRITE_NAME.search(backend.name) and not _READ_NAME.search(backend.name))
+        if backend in writers or (not writers and (is_named or backend.role == WRITE or len(backends) == 1)):
+            listed = [(one, _node_of(review, one)) for one in backend.servers]
+            is_main = len(writers or backends) == 1 or (is_named and len(listed) > 1)
+            _check_health_check(
+                review, backend, sure=is_main and any(node and node.api_port for _, node in listed)
+            )
+            _check_members(review, backend, listed, sure=is_main)
+            for server, node in listed:
+                _check_server(review, backend, server, node)
+
+
+def _node_of(review: FileReview, server: Server) -> ReviewedNode | None:
+    nodes = [one for one in review.nodes if one.host and one.host == review.machine(server.database_host)]
+    if nodes[1:]:
+        nodes = [one for one in nodes if one.port == server.port]
+    return next(iter(nodes or [one for one in review.nodes if one.name == review.machine(server.host)]), None)
+
+
+def _check_health_check(review: FileReview, backend: Section, *, sure: bool) -> None:
+    check, expect = backend.check, backend.last("http-check", "expect")
+    send = backend.last("http-check", "send")
+    at = _at((send if send and "uri" in send.words else check or backend).at)
+    if backend.path is None:
+        is_custom = backend.last("tcp-check") or backend.last("external-check")
+        if (
+            backend.servers[1:]
+            and not is_custom
+            and not any("agent-check" in one.options for one in backend.servers)
+        ):
+            is_ready = not check and all(map(backend.check_port, backend.servers))
+            edit = at.substitute("$", "\n    option httpchk GET /primary") if is_ready else None
+            sure = sure and (is_ready or backend.leads_to == "postgresql")
+            review.add("haproxy-no-role-check", at, edit, sure=sure, backend=backend.name)
+    elif backend.asks_patroni and not _asks_for_primary(backend):
+        edit = at.substitute(re.escape(backend.path), "/primary")
+        sure = (
+            sure
+            and not _READ_NAME.search(backend.name)
+            and (not expect or expect.words[1:] == ["expect", "status", "200"])
+        )
+        review.add("haproxy-endpoint", at, edit, sure=sure, backend=backend.name, path=shown(backend.path))
+    elif (
+        backend.asks_patroni
+        and expect
+        and re.fullmatch(r"status (?!200)\d+|status .*503.*", " ".join(expect.words[2:]))
+    ):
+        review.add(
+            "haproxy-status", _at(expect.at), _at(expect.at).substitute(r"\d[\d,-]*", "200"), sure=sure
+        )
+
+
+def _check_members(
+    review: FileReview, backend: Section, listed: Sequence[tuple[Server, ReviewedNode | None]], *, sure: bool
+) -> None:
+    """A server that matches no node may be a node under another name, or one whose file was not given."""
+    known = {node: server for server, node in listed if node}
+    strays = [server for server, node in listed if not node]
+    missing = [
+        one for one in review.nodes if one not in known and one.may_lead and one.host not in ("", "localhost")
+    ]
+    for node in missing if known else ():
+        twin = next((server for server, _ in listed if server.name == node.name), None)
+        if twin and is_address(twin.host) and is_address(node.host):
+            edit = _at(twin.at).substitute(re.escape(twin.host), node.host)
+            review.add("haproxy-address", _at(twin.at), edit, sure=sure, node=node.name, host=node.host)
+        else:
+            edit = _server_like(*list(known.items())[-1], node)
+            words = {"backend": backend.name, "node": node.name, "host": node.host}
+            review.add("haproxy-missing-server", _at(backend.at), edit, sure=sure and not strays, **words)
+    for node in () if missing else known:
+        for server in strays if "replication" in node.logins else ():
+            login, host = node.logins["replication"], review.machine(server.database_host)
+            if host and (found := refusal(review, node, login, host)):
+                review.add(
+                    "hba-replication", found[0], sure=False, node=server.name, user=login[1], host=host
+                )
+
+
+def _server_like(model: ReviewedNode, server: Server, node: ReviewedNode) -> Edit:
+    """Return the edit that copies a server line. The next review corrects its ports if they differ."""
+
+    def edit(text: str) -> str:
+        lines, number = text.split("\n"), server.at.line or 1
+        line = re.sub(r"\s*#.*|\s+id \d+", "", lines[number - 1])
+        host = node.host if is_address(node.host) else server.host.replace(model.host, node.host)
+        line = re.sub(
+            r"(?<=server)(\s+)\S+", lambda old: old[1] + node.name, line.replace(server.host, host), count=1
+        )
+        return "\n".join([*lines[:number], line, *lines[number:]])
+
+    return edit
+
+
+def _check_server(review: FileReview, backend: Section, server: Server, node: ReviewedNode | None) -> None:
+    at, options = _at(server.at), server.options
+    if not {"check", "track", "agent-check"} & options.keys():
+        edit = at.substitute(_LINE_END, " check")
+        review.add("haproxy-unchecked", at, edit, sure=backend.path is not None and len(backend.servers) > 1)
+    elif server.option("on-marked-down") != "shutdown-sessions":
+        review.add(
+            "haproxy-sessions", _at((backend.last("default-server") or backend).at), backend=backend.name
+        )
+    if inter := re.fullmatch(
+        r"([0-9]{1,9})(ms|s|m|)", server.option("fastinter") or server.option("inter") or "2s"
+    ):
+        count = max(_at(server.at, server.option(key)).number(3) for key in ("fall", "rise"))
+        if (seconds := count * int(inter[1]) * {"s": 1, "m": 60}.get(inter[2], 0.001)) >= 30:
+            place = next(options[key][1] for key in ("fastinter", "inter", "fall", "rise") if key in options)
+            review.add("haproxy-slow-check", _at(place), seconds=f"{seconds:g}")
+    if node is None or not node.may_lead:
+        return
+    if ("disabled" in options and "enabled" not in options) or server.option("weight") == "0":
+        review.add("haproxy-disabled", at, at.substitute(r"\s+(disabled|weight\s+0)\b", ""))
+    poolers = {one["pgbouncer.listen_port"].number(6432) for one in review.of("pgbouncer")}
+    if node.port and server.port not in (None, node.port, *poolers) and (poolers or not server.is_pooler):
+        edit = at.substitute(rf":{server.port}\b", f":{node.port}")
+        review.add(
+            "haproxy-port",
+            at,
+            edit,
+            sure=any(one.port == node.port for one in backend.servers),
+            port=node.port,
+        )
+    if backend.path is None or not node.api_port or "check" not in options:
+        return
+    if (port := backend.check_port(server)) != node.api_port:
+        is_own = "port" in options and options["port"][1] == server.at
+        edit = at.substitute(r"\sport\s+\d+" if is_own else _LINE_END, f" port {node.api_port}")
+        # If all checks go to another port, a program that is not in the files may answer there.
+        is_sure = not port or port == 8008 or node.api_port in map(backend.check_port, backend.servers)
+        review.add(
+            "haproxy-check-port",
+            at,
+            edit,
+            sure=is_sure and "$" not in server.option("port"),
+            port=node.api_port,
+        )
+    elif node.api_has_tls != ("check-ssl" in options) and not backend.last("http-check", "connect"):
+        review.add("haproxy-check-tls", at, sure=node.api_has_tls)
+    if server.option("addr") and review.machine(server.option("addr")) in {
+        one.host for one in review.nodes
+    } - {node.host}:
+        review.add("haproxy-check-address", at, at.substitute(r"\s+addr\s+\S+", ""))
+
+
+def _check_pgbouncer(review: FileReview, file: FileSettings) -> None:
+    review.apply("pgbouncer", file)
+    is_beside_each = sum(one.root.kind == "pgbouncer" for one in review.files) > 1
+    for one in file.below("databases").entries.values():
+        options = connection_options(one.text)
+        target = review.machine(options.get("host", "")), options.get("port", "5432")
+        for node in review.nodes:
+            is_own = is_beside_each and node.parameters.host == file.host
+            if node.host not in ("", "localhost") and target == (node.host, str(node.port)) and not is_own:
+                review.add("pgbouncer-fixed-host", one, node=node.name)
+
+
+def _blocks(file: FileSettings, keyword: str) -> Iterator[FileSettings]:
+    """Yield keepalived's blocks of one type. An inner block's value is its content, and its settings count too."""
+    code = re.sub(r"(?<!\S)[#!].*", "", file.text)
+    for block in re.finditer(rf"\b{keyword}\s+([^\s{{]+)\s*\{{((?:[^{{}}]|\{{[^{{}}]*\}})*)", code):
+        root = replace(file.root, line=code.count("\n", 0, block.start()) + 1, value=block[1])
+        found = FileSettings(root)
+        for one in re.finditer(r"(?m)^[ \t]*(\w+)(?=\s*\{([^}]*)|(.*))", block[2]):
+            line, value = (
+                code.count("\n", 0, block.start(2) + one.start()) + 1,
+                (one[2] or one[3] or "").strip(),
+            )
+            value = value.strip('"')[:8] if one[1] == "auth_pass" else value  # keepalived ignores the rest
+            found.entries[one[1]] = replace(root, line=line, path=(one[1],), value=value or "on")
+        yield found
+
+
+def _check_keepalived(review: FileReview) -> None:
+    instances = {one: file for file in review.of("keepalived") for one in _blocks(file, "vrrp_instance")}
+    addresses = {one: re.findall(r"\d+(?:\.\d+){3}", one["virtual_ipaddress"].text) for one in instances}
+    for one, file in instances.items():
+        review.apply("keepalived", one)
+        peers = [other for other in instances if set(addresses[other]) & set(addresses[one])]
+        if len(peers) == 1 and review.of("keepalived")[1:]:
+            review.add("keepalived-alone", one["virtual_ipaddress"])
+        review.expect_same("keepalived-router", [peer["virtual_router_id"] for peer in peers])
+        for key, default in (("auth_pass", ""), ("advert_int", "1")):
+            is_v2 = not re.search(r"version\s+3|vrrp_strict", file.text)
+            review.expect_same("keepalived-differs", [peer[key] for peer in peers], default, sure=is_v2)
+        scripts = {script.root.text: script for script in _blocks(file, "vrrp_script")}
+        others = [peer["priority"].number(100) for peer in peers if peer is not one]
+        for name in re.findall(r"(?m)^\s*(\S+)\s*$", one["track_script"].text):
+            if name not in scripts:
+                review.add("keepalived-no-script", one["track_script"], sure="include" not in file.text)
+            elif (
+                (weight := abs(scripts[name]["weight"].number(0)))
+                and others
+                and (one["nopreempt"] or one["priority"].number(100) - max(others) > weight)
+            ):
+                review.add(
+                    "keepalived-weight",
+                    scripts[name]["weight"],
+                    sure=len(scripts) == 1 and not one["nopreempt"],
+                )

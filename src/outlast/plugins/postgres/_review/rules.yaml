@@ -1,0 +1,446 @@
+# Rules for PostgreSQL and its proxies. model.py explains the format.
+# A rollout is added to the corrections of the settings whose format and key start with its name.
+rollouts:
+  restart: This setting needs a restart, standbys first.
+  postgresql: Then reload PostgreSQL.
+  pg_hba: Then reload PostgreSQL.
+  haproxy: Then reload HAProxy.
+  pgbouncer: Then restart PgBouncer.
+  keepalived: Then reload keepalived.
+rules:
+  # Any manager
+  misspelt-key:
+    severity: error
+    summary: "{key} looks like a misspelling of {right}"
+    consequence: The setting has no effect.
+    correction: Rename it to {right}.
+  duplicate-identity:
+    severity: error
+    across: true
+    rollout: Then restart that member.
+    summary: "{key} is {value}, as in {other}"
+    consequence: The cluster cannot tell the two members apart.
+    correction: Give each member its own value.
+  no-candidate:
+    severity: error
+    across: true
+    summary: "{key} is {value}, which leaves fewer than two nodes that can be promoted automatically"
+    consequence: The primary can fail with no standby to replace it.
+    correction: Allow at least two nodes to be promoted.
+  never-promoted:
+    severity: warning
+    summary: "{key} is {value}"
+    consequence: This node is never promoted automatically.
+    correction: Change it unless that is intended.
+  listen-address:
+    severity: error
+    restart: true
+    summary: "{key} is {value}, but other hosts connect to {host}"
+    consequence: Clients and the other nodes cannot reach this node, even after its promotion.
+    correction: Listen on {host}.
+  no-spare-sync-standby:
+    severity: error
+    across: true
+    summary: "{key} is {value}, with no standby to spare"
+    consequence: Commits block whenever too few standbys are connected, which includes the time after a failover.
+    correction: Have at least one more eligible standby than a commit waits for.
+
+  # Parameters
+  unknown-parameter:
+    severity: error
+    summary: "{key} is not a known parameter of PostgreSQL"
+    consequence: PostgreSQL does not start with an unknown parameter.
+    correction: Rename it to {right}, or remove it.
+  invalid-parameter:
+    severity: error
+    summary: "{key} has a value that PostgreSQL does not accept"
+    consequence: In postgresql.conf, it stops the server from starting. Patroni drops such a value from its own settings.
+    correction: Correct the value. Units are case-sensitive.
+  server-port:
+    severity: warning
+    restart: true
+    summary: port is {value}, but the manager connects to port {port}
+    consequence: The manager cannot reach this server, unless something forwards that port.
+    correction: Use the same port in both files.
+  fsync:
+    severity: error
+    in: postgresql
+    when: {fsync: "of+|0|f|n"}
+    set: "on"
+    summary: fsync is off
+    consequence: A power loss can lose committed writes and corrupt the database.
+    correction: Set fsync to on.
+  full-page-writes:
+    severity: error
+    in: postgresql
+    when: {full_page_writes: "of+|0|f|n"}
+    set: "on"
+    summary: full_page_writes is off
+    consequence: pg_rewind refuses to run. On most file systems, a power loss can also corrupt pages.
+    correction: Set full_page_writes to on.
+  commit-skips-standby:
+    severity: error
+    in: postgresql
+    when: {synchronous_commit: "local|of+|0", sync: "on"}
+    set: "on"
+    summary: synchronous_commit is {value}, although replication is set to be synchronous
+    consequence: Commits do not wait for a standby, so a failover can lose them.
+    correction: Set synchronous_commit to on.
+  commit-skips-disk:
+    severity: warning
+    in: postgresql
+    when: {synchronous_commit: "of+|0", sync: "off"}
+    summary: synchronous_commit is off
+    consequence: A crash of PostgreSQL loses the latest commits, even without a failover.
+    correction: Set synchronous_commit to on.
+  commit-not-flushed:
+    severity: warning
+    in: postgresql
+    when: {synchronous_commit: remote_write, sync: "on"}
+    summary: synchronous_commit is remote_write
+    consequence: Commits can be lost if the primary and its standby lose power together.
+    correction: Set synchronous_commit to on.
+  commit-waits-for-readers:
+    severity: warning
+    in: postgresql
+    when: {synchronous_commit: remote_apply, max_standby_streaming_delay: '!\ds|\d{1,4}(ms)?', sync: "on"}
+    summary: synchronous_commit is remote_apply, with a long max_standby_streaming_delay
+    consequence: A query on the standby can block commits (drill reader-blocks-commits).
+    correction: Lower max_standby_streaming_delay to a few seconds.
+  asynchronous:
+    severity: warning
+    in: postgresql
+    when: {synchronous_standby_names: "", patroni: "off"}
+    summary: synchronous_standby_names is {value}, so replication is asynchronous
+    consequence: A failover can lose committed writes.
+    correction: If no write may be lost, set it to 'ANY 1 (*)' and run at least two standbys.
+  wal-level:
+    severity: error
+    in: postgresql
+    when: {wal_level: minimal, patroni: "off"}
+    set: replica
+    restart: true
+    summary: wal_level is minimal
+    consequence: No standby can follow this server.
+    correction: Set wal_level to replica.
+  no-wal-senders:
+    severity: error
+    in: postgresql
+    when: {max_wal_senders: "0|1", patroni: "off"}
+    set: 10
+    restart: true
+    summary: max_wal_senders is {value}
+    consequence: Each standby needs one WAL sender, and cloning needs two.
+    correction: Set max_wal_senders to 10.
+  few-wal-senders:
+    severity: warning
+    in: postgresql
+    when: {max_wal_senders: "[0-3]"}
+    restart: true
+    summary: max_wal_senders is only {value}
+    consequence: Cloning needs two WAL senders besides those of the standbys. Patroni ignores a value below 3.
+    correction: Set max_wal_senders to 10.
+  few-slots:
+    severity: warning
+    in: postgresql
+    when: {max_replication_slots: "[0-2]"}
+    restart: true
+    summary: max_replication_slots is only {value}
+    consequence: Standbys and clones may get no slot. Patroni ignores a value below 4.
+    correction: Set max_replication_slots to 10.
+  hot-standby:
+    severity: error
+    in: postgresql
+    when: {hot_standby: "of+|0", patroni: "off"}
+    set: "on"
+    restart: true
+    summary: hot_standby is off
+    consequence: As a standby, this server refuses its manager's connections.
+    correction: Set hot_standby to on.
+  no-hints:
+    severity: warning
+    in: postgresql
+    when: {wal_log_hints: "|of+|0", patroni: "off"}
+    restart: true
+    summary: wal_log_hints is {value}
+    consequence: Unless the cluster has data checksums, a former primary cannot be rewound.
+    correction: Set wal_log_hints to on.
+  archive-fails:
+    severity: warning
+    in: postgresql
+    when: {archive_command: '|off|(\S*/)?false\b[^|;]*|exit [1-9]\d*', archive_mode: on|always|1, archive_library: ""}
+    summary: archive_mode is on, but archive_command is missing or always fails
+    consequence: No WAL is archived or removed, so the disk fills and the primary stops.
+    correction: Set a working archive_command, or turn archive_mode off and restart.
+  archive-discards:
+    severity: warning
+    in: postgresql
+    when: {archive_command: 'on|(\S*/)?true|exit 0|:|cd \.|.*(\|\||;) *(true|exit 0)', archive_mode: on|always|1}
+    summary: archive_command reports success even if it stores nothing
+    consequence: Neither a restore nor a lagging standby can rely on the archive (drill archive-gap).
+    correction: Use a command that fails unless the file is stored.
+  reader-blocks-promotion:
+    severity: warning
+    in: postgresql
+    when: {max_standby_streaming_delay: '-1|\d+ *(min|h|d)|\d{3,} *s'}
+    summary: max_standby_streaming_delay is {value}
+    consequence: An open transaction on a standby can block its promotion (drill reader-blocks-promotion).
+    correction: Set it to 10s.
+  small-slot-limit:
+    severity: warning
+    in: postgresql
+    when: {max_slot_wal_keep_size: '1?\d?\d *(mb)?|\d{1,5} *kb'}
+    summary: max_slot_wal_keep_size is only {value}
+    consequence: A standby that is briefly away loses its slot and never catches up (drill standby-needs-old-wal).
+    correction: Raise it to as much as the WAL disk can spare.
+  no-slot-limit:
+    severity: warning
+    in: postgresql
+    when: {max_slot_wal_keep_size: "-1"}
+    summary: max_slot_wal_keep_size is -1
+    consequence: An unused slot can fill the WAL disk (drill wal-disk-fills).
+    correction: Set it to as much as the WAL disk can spare.
+  sender-timeout:
+    severity: warning
+    in: postgresql
+    when: {wal_sender_timeout: &long '0\D*|([2-9]|\d\d+) *min|\d+ *[hd]|\d{3,} *s|\d{6,}'}
+    summary: wal_sender_timeout is {value}
+    consequence: An unreachable standby can stall commits and shutdowns for minutes (drill sync-standby-stalls).
+    correction: Set it to 60s or less.
+  receiver-timeout:
+    severity: warning
+    in: postgresql
+    when: {wal_receiver_timeout: *long}
+    summary: wal_receiver_timeout is {value}
+    consequence: A standby can wait on a dead connection for minutes.
+    correction: Set it to 60s or less.
+  delayed-standby:
+    severity: warning
+    in: postgresql
+    when: {recovery_min_apply_delay: "[1-9].*", patroni: "off"}
+    summary: recovery_min_apply_delay is {value}
+    consequence: This standby must replay its backlog before it can take writes.
+    correction: Remove the delay, or exclude the node from failover.
+  fixed-timeline:
+    severity: warning
+    in: postgresql
+    when: {recovery_target_timeline: 'current|\d+', patroni: "off"}
+    restart: true
+    summary: recovery_target_timeline is {value}
+    consequence: This standby does not follow a new primary.
+    correction: Set it to latest.
+  read-only:
+    severity: warning
+    in: postgresql
+    when: {default_transaction_read_only: on|1}
+    summary: default_transaction_read_only is on
+    consequence: This server refuses writes by default, even as the primary.
+    correction: Remove the setting.
+  sync-retry:
+    severity: warning
+    in: postgresql
+    when: {data_sync_retry: on|1}
+    restart: true
+    summary: data_sync_retry is on
+    consequence: On Linux, a failed write to disk can go unnoticed.
+    correction: Remove the setting.
+
+  # pg_hba
+  hba-syntax:
+    severity: error
+    summary: "PostgreSQL cannot load this pg_hba rule: {reason}"
+    consequence: The server does not start.
+    correction: Correct the rule.
+  hba-replication:
+    severity: error
+    across: true
+    summary: pg_hba does not admit replication from {node} ({host}) as {user}
+    consequence: "{node} can neither follow another primary nor be cloned from it."
+    correction: Add a replication rule for {host}, before any rule that rejects it.
+  hba-rewind:
+    severity: error
+    across: true
+    summary: pg_hba does not admit {user} to the database {database} from {node} ({host})
+    consequence: pg_rewind cannot connect, so {node} does not rejoin once it has diverged.
+    correction: Add a rule for that login, before any rule that rejects it.
+  hba-manager:
+    severity: error
+    across: true
+    summary: pg_hba does not admit {user} to the database {database} from {node} ({host})
+    consequence: The manager on {node} cannot monitor or follow this server.
+    correction: Add a rule for that login, before any rule that rejects it.
+  hba-no-clients:
+    severity: warning
+    summary: pg_hba admits no clients from other hosts
+    consequence: Applications cannot connect while this node is the primary.
+    correction: Add a rule for the proxy or the applications.
+  hba-needs-tls:
+    severity: warning
+    summary: This pg_hba rule is for hostssl, but no file turns ssl on
+    consequence: Without TLS, the rule never matches.
+    correction: Turn ssl on.
+  hba-ident:
+    severity: warning
+    summary: This pg_hba rule uses ident for replication
+    consequence: A standby is refused unless its host runs an ident server.
+    correction: Use scram-sha-256.
+
+  # HAProxy
+  single-proxy:
+    severity: note
+    rollout: ""
+    summary: The files show only one HAProxy
+    consequence: Clients cannot connect while its host is down.
+    correction: Run a second one, behind a virtual address or in the clients' list of hosts.
+  haproxy-no-backend:
+    severity: error
+    summary: "{key} names a backend that this file does not have"
+    consequence: HAProxy does not start.
+    correction: Correct the name.
+  haproxy-shared-port:
+    severity: error
+    summary: "{key} repeats the address in {other}"
+    consequence: The kernel spreads new connections over both listeners.
+    correction: Give each its own port.
+  haproxy-server-name:
+    severity: warning
+    summary: "{key} repeats the name in {other}"
+    consequence: Recent versions of HAProxy refuse to start.
+    correction: Give each server its own name.
+  haproxy-mode:
+    severity: error
+    summary: "{backend} has mode http"
+    consequence: HAProxy rejects PostgreSQL's protocol.
+    correction: Set mode tcp in {backend}.
+  haproxy-no-role-check:
+    severity: error
+    across: true
+    summary: "{backend} has no option httpchk or other check of a server's role"
+    consequence: Writes can go to a standby.
+    correction: Check for the primary. With Patroni, use option httpchk GET /primary on the port of its REST API.
+  haproxy-endpoint:
+    severity: error
+    summary: The httpchk of {backend} asks for {path}, and no backend asks for the primary
+    consequence: Writes go to a standby or to no server.
+    correction: Ask for /primary.
+  haproxy-status:
+    severity: error
+    summary: http-check expect does not require status 200, which only the primary returns
+    consequence: Writes go to a standby or to no server.
+    correction: Expect status 200.
+  haproxy-missing-server:
+    severity: error
+    across: true
+    summary: "{backend} has no server line for {node} ({host})"
+    consequence: Clients cannot write while {node} is the primary.
+    correction: Add a server line for {node}.
+  haproxy-address:
+    severity: error
+    across: true
+    summary: "{key} does not have the address of {node}, {host}"
+    consequence: Clients cannot write while {node} is the primary.
+    correction: Use {host}.
+  haproxy-port:
+    severity: error
+    across: true
+    summary: "{key} does not use the node's port, {port}"
+    consequence: Clients cannot write while this node is the primary.
+    correction: Use port {port}, or that of the node's pooler.
+  haproxy-unchecked:
+    severity: error
+    summary: "{key} has no check"
+    consequence: It gets writes even while it is a standby or down.
+    correction: Add check to the line.
+  haproxy-disabled:
+    severity: error
+    across: true
+    summary: "{key} is disabled or has weight 0"
+    consequence: Clients cannot write while this node is the primary.
+    correction: Remove that option.
+  haproxy-check-port:
+    severity: error
+    across: true
+    summary: The check port of {key} is not that of Patroni's REST API, {port}
+    consequence: The check fails even while this node is the primary.
+    correction: Use check port {port}.
+  haproxy-check-address:
+    severity: error
+    across: true
+    summary: The addr of {key} is that of another node
+    consequence: This server gets writes while the other node is the primary.
+    correction: Remove addr.
+  haproxy-check-tls:
+    severity: error
+    across: true
+    summary: The check of {key} and Patroni's restapi.certfile disagree on TLS
+    consequence: The check fails even while this node is the primary.
+    correction: Use check-ssl with a ca-file if the REST API has a certificate, and not otherwise.
+  haproxy-sessions:
+    severity: warning
+    summary: "{backend} lacks on-marked-down shutdown-sessions"
+    consequence: After a failover, open connections stay with the old primary, where they hang or write.
+    correction: Add on-marked-down shutdown-sessions to default-server.
+  haproxy-slow-check:
+    severity: warning
+    summary: With this inter, fall and rise, HAProxy needs up to {seconds} s to notice a change of role
+    consequence: That time can add to the downtime of a failover.
+    correction: Use inter 1s fall 3 rise 2.
+
+  # PgBouncer
+  pgbouncer-fixed-host:
+    severity: warning
+    summary: The host of the database {key} is always {node}
+    consequence: Unless a script rewrites this line, clients stay with {node} after a failover.
+    correction: Point it to an address that follows the primary.
+  pgbouncer-listen:
+    severity: warning
+    in: pgbouncer
+    when: {pgbouncer.listen_addr: '|localhost|127\.[\d.]+'}
+    summary: listen_addr is {value}
+    consequence: Proxies and clients on other hosts cannot reach PgBouncer.
+    correction: Listen on the host's address, unless all clients are local.
+  pgbouncer-retry:
+    severity: warning
+    in: pgbouncer
+    when: {pgbouncer.server_login_retry: '[2-9]\d|\d{3,}'}
+    summary: server_login_retry is {value}
+    consequence: After one failed connection, PgBouncer refuses clients for that many seconds.
+    correction: Set it to 1.
+
+  # keepalived
+  keepalived-router:
+    severity: error
+    across: true
+    adopt: true
+    summary: virtual_router_id differs from that in {other}
+    consequence: Both hosts hold the virtual address at once.
+    correction: Use the same value on all hosts.
+  keepalived-differs:
+    severity: error
+    across: true
+    summary: "{key} differs from that in {other}"
+    consequence: With VRRP version 2, both hosts hold the virtual address at once.
+    correction: Use the same value on all hosts.
+  keepalived-alone:
+    severity: warning
+    summary: No other file has this virtual_ipaddress
+    consequence: The address is lost with this host.
+    correction: Use the same address on all hosts.
+  keepalived-untracked:
+    severity: warning
+    in: keepalived
+    when: {track_script: "", track_process: "", track_file: ""}
+    summary: This vrrp_instance has no track_script
+    consequence: The virtual address stays on a host whose service has failed.
+    correction: Track a script that checks the service.
+  keepalived-no-script:
+    severity: error
+    summary: track_script names a vrrp_script that this file does not have
+    consequence: The virtual address stays on a host whose service has failed.
+    correction: Correct the name.
+  keepalived-weight:
+    severity: error
+    across: true
+    summary: weight {value} does not outweigh this host's priority or nopreempt
+    consequence: A failed check does not move the virtual address.
+    correction: Remove weight, so that a failed check releases the address.

@@ -1,0 +1,296 @@
+"""The review names each mistake on its line, corrects those that it can, and finds no error in sound files."""
+
+from __future__ import annotations
+
+import difflib
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from outlast.history._review import ReviewItem
+from outlast.plugins._stack.review import corrected_files, review_files
+from outlast.plugins.patroni._review.keys import sections
+from outlast.sdk import ConfigError
+
+ROOT = Path(__file__).parents[3]
+SECRET = "hunter2secret"
+PATRONI = f"""\
+scope: shop
+name: db@
+restapi: {{listen: "10.0.0.@:8008", connect_address: "10.0.0.@:8008"}}
+etcd3:
+  hosts: 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
+bootstrap:
+  dcs:
+    ttl: 30
+    synchronous_mode: true
+    synchronous_mode_strict: true
+    failsafe_mode: true
+    postgresql:
+      parameters:
+        fsync: "on"
+      use_pg_rewind: true  # keep this
+postgresql:
+  listen: 10.0.0.@:5432
+  connect_address: 10.0.0.@:5432
+  data_dir: /srv/data
+  bin_dir: /usr/lib/postgresql/16/bin
+  authentication:
+    superuser: {{username: postgres, password: {SECRET}}}
+    replication: {{username: copier, password: {SECRET}}}
+  pg_hba:
+    - host replication copier 10.0.0.1/32 scram-sha-256
+    - host replication copier 10.0.0.2/31 scram-sha-256
+    - host all all 10.0.0.0/24 scram-sha-256
+watchdog:
+  mode: required
+tags:
+  nofailover: false
+"""
+ETCD = """\
+ETCD_NAME=e@
+ETCD_LISTEN_CLIENT_URLS=http://10.0.0.@:2379
+ETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.@:2380
+ETCD_INITIAL_CLUSTER=e1=http://10.0.0.1:2380,e2=http://10.0.0.2:2380,e3=http://10.0.0.3:2380
+"""
+HAPROXY = """\
+listen writes
+  mode tcp
+  bind :5000
+  option httpchk GET /primary
+  http-check expect status 200
+  default-server inter 1s on-marked-down shutdown-sessions
+""" + "".join(f"  server db{n} 10.0.0.{n}:5432 check port 8008\n" for n in "123")
+REPMGR = f"""\
+node_id=@
+node_name='db@'
+conninfo='host=10.0.0.@ user=repmgr password={SECRET} connect_timeout=2'
+failover=automatic
+promote_command='repmgr standby promote'
+follow_command='repmgr standby follow --upstream-node-id=%n'
+"""
+SERVER = {
+    "postgresql.conf": "listen_addresses = '*'\nwal_level = replica\nshared_preload_libraries = 'repmgr'\n",
+    "pg_hba.conf": "host replication repmgr 10.0.0.0/24 md5\nhost all all 10.0.0.0/24 md5\n",
+}
+PGPOOL = "health_check_period = 5\nfailover_command = '/etc/failover.sh'\n" + "".join(
+    f"backend_hostname{n} = '10.0.0.{n + 1}'\n" for n in range(3)
+)
+CLUSTERS = {
+    "patroni": {"db@.yml": PATRONI, "etcd@.env": ETCD, "haproxy.cfg": HAPROXY},
+    "repmgr": {"repmgr@.conf": REPMGR, **SERVER},
+    "pgpool": {"pgpool.conf": PGPOOL, **SERVER},
+}
+FSYNC, TTL = 'fsync: "on"', "ttl: 30"
+
+# Files, a pattern and its replacement; then the rule, its line, and "fixed" for an error that has a correction.
+MISTAKES = {
+    "patroni": [
+        ("db*", FSYNC, "fsync: off", "fsync", 14, "fixed"),
+        ("db*", FSYNC, "synchronous_commit: local", "commit-skips-standby", 14, "fixed"),
+        ("db*", FSYNC, "wal_log_hints: false", "patroni-rewind-needs-hints", 14, "fixed"),
+        ("db*", FSYNC, "archive_mode: on", "archive-fails", 13, "warning"),
+        ("db*", FSYNC, "wal_keep_size: 1gb", "invalid-parameter", 14, "warning"),
+        ("db2*", "  data_dir", "  parameters: {fsync: no}\n  data_dir", "fsync", 19, "fixed"),
+        ("db*", "  data_dir", "  use_slots: false\n  data_dir", "patroni-misplaced-key", 19, "warning"),
+        ("db*", "  use_pg", "use_pg", "patroni-misplaced-key", 15, "fixed"),
+        ("db*", "use_pg", "  use_pg", "patroni-misplaced-key", 15, "fixed"),
+        ("db*", "watchdog:\n", "  watchdog:\n  ", "patroni-misplaced-key", 28, "fixed"),
+        ("db*", "synchronous_mode:", "syncronous_mode:", "misspelt-key", 9, "fixed"),
+        ("db*", "us_mode: true", "us_mode: strict", "patroni-sync-value", 9, "fixed"),
+        ("db*", TTL, "pause: true", "patroni-paused", 8, "fixed"),
+        ("db*", TTL, "ttl: 30s", "patroni-timing-unit", 8, "fixed"),
+        ("db*", TTL, "ttl: 20", "patroni-timing", 8, "warning"),
+        ("db*", TTL, "synchronous_node_count: 3", "patroni-sync-count", 8, "warning"),
+        ("db*", TTL, "maximum_lag_on_failover: 0", "patroni-small-lag", 8, "warning"),
+        ("db*", "required", "required\n  safety_margin: 25", "patroni-watchdog-margin", 30, "fixed"),
+        ("db3*", TTL, "ttl: 30: 1", "syntax", 8, "error"),
+        ("db3*", "shop", "Shop", "patroni-scope", 1, "fixed"),
+        ("db3*", "name: db3", "name: db2", "duplicate-identity", 2, "error"),
+        ("db3*", "address: 10.0.0.3", "address: 10.0.0.2", "patroni-shared-address", 18, "error"),
+        ("db3*", "address: 10.0.0.3", "address: 127.0.0.1", "patroni-connect-address", 18, "fixed"),
+        ("db3*", "etcd3", "etcd", "dcs-kind", 4, "error"),
+        ("db3*", "copier, password: ", "copier, password: x", "patroni-login", 23, "error"),
+        ("db3*", "/16/", "/15/", "patroni-version", 20, "error"),
+        ("db3*", "listen: 10.0.0.3", "listen: 127.0.0.1", "listen-address", 17, "fixed"),
+        ("db3*", "false", '"false"', "patroni-quoted-tag", 31, "fixed"),
+        ("db3*", "false", "true", "never-promoted", 31, "warning"),
+        ("db[23]*", "nofailover: false", "nosync: true", "no-candidate", 31, "fixed"),
+        ("db*", ".*1/32.*\n", "", "hba-replication", 25, "fixed"),
+        ("db*", "pg_hba:", "pg_hba:\n    - host replication all all reject", "hba-replication", 25, "fixed"),
+        ("db*", "host all", "host shop", "hba-rewind", 27, "fixed"),
+        ("db*", "/24", "", "hba-syntax", 27, "error"),
+        ("*[12].*", ",(e3=|10.0.0.3).*", "", "etcd-differs", 4, "error"),
+        ("etcd3*", "NAME=e3", "NAME=e4", "etcd-name", 1, "error"),
+        ("etcd3*", "10.0.0.3:2379", "127.0.0.1:2379", "etcd-listen", 2, "error"),
+        ("ha*", ".*db[23].*\n", "", "haproxy-missing-server", 1, "fixed"),
+        ("ha*", "0.3:", "0.33:", "haproxy-address", 9, "fixed"),
+        ("ha*", "3:5432", "3:5433", "haproxy-port", 9, "fixed"),
+        ("ha*", "3:5432 check", "3:5432", "haproxy-unchecked", 9, "fixed"),
+        ("ha*", "3:5432", "3:5432 weight 0", "haproxy-disabled", 9, "fixed"),
+        ("ha*", " port 8008", "", "haproxy-check-port", 7, "fixed"),
+        ("ha*", "/primary", "/health", "haproxy-endpoint", 4, "fixed"),
+        ("ha*", "/primary", "/replica", "haproxy-endpoint", 4, "fixed"),
+        ("ha*", "200", "503", "haproxy-status", 5, "fixed"),
+        ("ha*", ".*http.*\n", "", "haproxy-no-role-check", 1, "fixed"),
+        ("ha*", "tcp", "http", "haproxy-mode", 2, "fixed"),
+        ("ha*", " on-marked.*", "", "haproxy-sessions", 6, "warning"),
+        ("ha*", "1s", "20s", "haproxy-slow-check", 6, "warning"),
+    ],
+    "repmgr": [
+        ("rep*", "automatic", "manual", "no-candidate", 4, "fixed"),
+        ("rep*", "follow_command", "folow_command", "misspelt-key", 6, "fixed"),
+        ("rep*", "id=3", "id=2", "duplicate-identity", 1, "error"),
+        ("post*", "'repmgr'", "'pg_stat_statements'", "repmgr-library", 3, "fixed"),
+        ("post*", "wal_level", "wal_levl", "unknown-parameter", 2, "fixed"),
+        ("post*", r"\*", "localhost", "listen-address", 1, "fixed"),
+        ("post*", "replica", "minimal\ninclude 'absent.conf'", "wal-level", 2, "warning"),
+        ("post*", "wal_level.*", "synchronous_standby_names = '3 (*)'", "no-spare-sync-standby", 2, "error"),
+        ("pg_hba*", "host all", "host shop", "hba-manager", 2, "fixed"),
+    ],
+    "pgpool": [
+        ("pgpool*", "= 5", "= 0", "pgpool-no-health-check", 1, "error"),
+        ("pgpool*", r"\Z", "backend_flag0 = 'DISALLOW_TO_FAILOVER'\n", "pgpool-flag", 6, "fixed"),
+        ("post*", "replica", "minimal", "wal-level", 2, "fixed"),
+    ],
+    "by host": [
+        ("db3/**/keepalived.conf", r"router_id \d+", "router_id 7", "keepalived-router", 12, "fixed"),
+        ("*/**/keepalived.conf", "interval 2", "weight 2", "keepalived-weight", 7, "error"),
+        ("db3/**/*.preset", ".*patroni.*", "", "not-enabled", 1, "warning"),
+        ("db3/**/patroni.service", "on-failure", "no", "unit-no-restart", 6, "warning"),
+    ],
+}
+
+
+def write(
+    directory: Path, cluster: str, files: str = "*.none", pattern: str = "", new: str = ""
+) -> list[str]:
+    if cluster == "by host":
+        shutil.copytree(ROOT / "examples/patroni-keepalived", directory, dirs_exist_ok=True)
+    for name, text in CLUSTERS.get(cluster, {}).items():
+        for number in "123":
+            (directory / name.replace("@", number)).write_text(text.replace("@", number))
+    for path in directory.glob(files):
+        path.write_text(re.sub(pattern, new, path.read_text()))
+    return [str(directory)]
+
+
+def errors(paths: list[str]) -> list[ReviewItem]:
+    return [one for one in review_files(paths) if one.severity == "error"]
+
+
+@pytest.mark.parametrize(
+    ("cluster", "case"),
+    [pytest.param(name, case, id=case[3]) for name, cases in MISTAKES.items() for case in cases],
+)
+def test_a_mistake_is_named_on_its_line(tmp_path: Path, cluster: str, case: tuple) -> None:
+    *change, rule, line, outcome = case
+    items = review_files(paths := write(tmp_path, cluster, *change))
+    severity = outcome.replace("fixed", "error")
+    assert (rule, line, severity) in [(one.rule, one.line, one.severity) for one in items]
+    assert items[0].severity == severity
+    assert SECRET not in repr(items)
+    corrected = corrected_files(paths)
+    assert bool(corrected) == (outcome == "fixed")
+    for file, content in corrected.items():
+        Path(file).write_bytes(content)
+    assert bool(errors(paths)) == (outcome == "error")
+
+
+@pytest.mark.parametrize("cluster", MISTAKES)
+def test_sound_files_have_no_error(tmp_path: Path, cluster: str) -> None:
+    assert errors(write(tmp_path, cluster)) == []
+
+
+@pytest.mark.parametrize("directory", ["benchmarks/sound_cluster", "examples/imports"])
+def test_shipped_files_have_no_error(directory: str) -> None:
+    assert errors([str(ROOT / directory)]) == []
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        ("db*", "10.0.0.1/32", "db1.example.org"),
+        ("db*", "replication copier", "replication +standbys"),
+        ("db*", "listen: 10.0.0.", "listen: 172.16.0."),
+        ("db*", "  data_dir", "  wal_g: {command: restore}\n  data_dir"),
+        ("ha*", "10.0.0.3", "third.example.org"),
+        ("ha*", "5432", "6432"),
+        ("ha*", " GET /primary", ""),
+    ],
+)
+def test_what_may_be_right_is_not_an_error(tmp_path: Path, change: tuple[str, str, str]) -> None:
+    paths = write(tmp_path, "patroni", *change)
+    for path in tmp_path.glob("db*"):
+        path.write_text(path.read_text().replace("10.0.0.0/24", "all"))
+    assert errors(paths) == []
+
+
+def test_a_weak_quorum_is_an_error_only_with_the_stores_own_file(tmp_path: Path) -> None:
+    paths = write(tmp_path, "patroni", "*", ",(e3=|10.0.0.3).*", "")
+    (tmp_path / "etcd3.env").unlink()
+    assert {(one.rule, one.line) for one in errors(paths)} == {("dcs-quorum-on-node", 4)}
+    first = review_files([str(path) for path in tmp_path.glob("db*")])[0]
+    assert (first.rule, first.line, first.severity) == ("dcs-quorum-on-node", 5, "warning")
+
+
+def test_the_labs_copies_of_a_file_are_not_reviewed(tmp_path: Path) -> None:
+    write(tmp_path, "patroni", "db1*", "false", "true")
+    items = review_files([file := str(tmp_path / "db1.yml")])
+    assert [(one.file, one.severity) for one in items] == [(file, "warning")]
+
+
+def test_live_settings_replace_the_bootstrap_section(tmp_path: Path) -> None:
+    paths = write(tmp_path, "patroni", "db*", FSYNC, "fsync: off")
+    (tmp_path / "live.yml").write_text("ttl: 30\nloop_wait: 10\npause: true\n")
+    assert [(Path(one.file).name, one.line) for one in errors(paths)] == [("live.yml", 3)]
+
+
+@pytest.mark.parametrize(
+    "change", [("db*", "  use_pg", "use_pg"), ("db*", ".*1/32.*\n", ""), ("ha*", ".*db[23].*\n", "")]
+)
+def test_a_correction_keeps_all_other_bytes(tmp_path: Path, change: tuple[str, str, str]) -> None:
+    def as_on_windows() -> dict[str, bytes]:
+        return {
+            str(path): b"\xef\xbb\xbf# caf\xe9\r\n" + path.read_bytes().replace(b"\n", b"\r\n")
+            for path in tmp_path.glob(change[0])
+        }
+
+    paths, sound = write(tmp_path, "patroni"), as_on_windows()
+    write(tmp_path, "patroni", *change)
+    for file, content in as_on_windows().items():
+        Path(file).write_bytes(content)
+    assert corrected_files(paths) == sound
+
+
+def test_a_patch_is_applied_before_the_review(tmp_path: Path) -> None:
+    paths = write(tmp_path, "patroni")
+    texts = (one.splitlines(keepends=True) for one in (HAPROXY, HAPROXY.replace("tcp", "http")))
+    patch = {str(tmp_path / "haproxy.cfg"): "".join(difflib.unified_diff(*texts))}
+    assert review_files(paths, patch)[0].rule == "haproxy-mode"
+
+
+def test_a_file_without_a_cluster_is_still_reviewed(tmp_path: Path) -> None:
+    (tmp_path / "postgresql.conf").write_text("fsync = off\n")
+    items = review_files([str(tmp_path)])
+    assert (items[0].rule, items[-1].rule) == ("fsync", "not-placed")
+
+
+def test_a_missing_file_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match="no such file"):
+        review_files([str(tmp_path / "absent.yml")])
+
+
+def test_every_key_in_patronis_schema_is_known() -> None:
+    from patroni.validator import schema
+
+    waiting, unknown = [("", schema.validator)], []
+    for section, keys in waiting:
+        for key, inner in keys.items():
+            if isinstance(name := getattr(key, "name", key), str) and section in sections():
+                unknown += [] if name in sections()[section] else [(section, name)]
+                waiting += [(f"{section}.{name}".lstrip("."), inner)] if isinstance(inner, dict) else []
+    assert len(waiting) > 10
+    assert unknown == []
