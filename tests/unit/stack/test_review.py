@@ -109,9 +109,12 @@ MISTAKES = {
         ("db3*", TTL, "ttl: 30: 1", "syntax", 8, "error"),
         ("db3*", "shop", "Shop", "patroni-scope", 1, "fixed"),
         ("db3*", "name: db3", "name: db2", "duplicate-identity", 2, "error"),
-        ("db3*", "address: 10.0.0.3", "address: 10.0.0.2", "patroni-shared-address", 18, "error"),
+        ("db3*", "address: 10.0.0.3", "address: 10.0.0.2", "patroni-shared-address", 18, "fixed"),
+        ("db3*", FSYNC, "fsync: off", "fsync", 14, "warning"),
         ("db3*", "address: 10.0.0.3", "address: 127.0.0.1", "patroni-connect-address", 18, "fixed"),
         ("db3*", "etcd3", "etcd", "dcs-kind", 4, "error"),
+        ("db3*", "1:2379", "1:2380", "dcs-port", 5, "warning"),
+        ("db3*", "listen: 10.0.0.3", "listen: 10.0.0.2", "listen-address", 17, "fixed"),
         ("db3*", "copier, password: ", "copier, password: x", "patroni-login", 23, "error"),
         ("db3*", "/16/", "/15/", "patroni-version", 20, "error"),
         ("db3*", "listen: 10.0.0.3", "listen: 127.0.0.1", "listen-address", 17, "fixed"),
@@ -149,6 +152,7 @@ MISTAKES = {
         ("post*", "replica", "minimal\ninclude 'absent.conf'", "wal-level", 2, "warning"),
         ("post*", "wal_level.*", "synchronous_standby_names = '3 (*)'", "no-spare-sync-standby", 2, "error"),
         ("pg_hba*", "host all", "host shop", "hba-manager", 2, "fixed"),
+        ("pg_hba*", "host all", "Host all", "hba-syntax", 2, "fixed"),
     ],
     "pgpool": [
         ("pgpool*", "= 5", "= 0", "pgpool-no-health-check", 1, "error"),
@@ -214,7 +218,7 @@ def test_shipped_files_have_no_error(directory: str) -> None:
     [
         ("db*", "10.0.0.1/32", "db1.example.org"),
         ("db*", "replication copier", "replication +standbys"),
-        ("db*", "listen: 10.0.0.", "listen: 172.16.0."),
+        ("db*", r"listen: (.?)10.0.0.", r"listen: \g<1>172.16.0."),
         ("db*", "  data_dir", "  wal_g: {command: restore}\n  data_dir"),
         ("ha*", "10.0.0.3", "third.example.org"),
         ("ha*", "5432", "6432"),
@@ -294,3 +298,25 @@ def test_every_key_in_patronis_schema_is_known() -> None:
                 waiting += [(f"{section}.{name}".lstrip("."), inner)] if isinstance(inner, dict) else []
     assert len(waiting) > 10
     assert unknown == []
+
+
+def test_a_shared_error_is_corrected_on_a_node_that_has_another_too(tmp_path: Path) -> None:
+    paths, last = write(tmp_path, "patroni", "db*", FSYNC, 'fsync: "off"'), tmp_path / "db3.yml"
+    last.write_text(last.read_text().replace("watchdog", "watchog"))
+    assert corrected_files(paths)[str(last)].decode() == PATRONI.replace("@", "3")
+
+
+def test_an_ensemble_of_two_zookeepers_is_an_error(tmp_path: Path) -> None:
+    write(tmp_path, "patroni", "db*", "etcd3:\n.*", "zookeeper:\n  hosts: zk1:2181,zk2:2181")
+    (tmp_path / "zoo.cfg").write_text("clientPort=2181\nserver.1=zk1:2888:3888\nserver.2=zk2:2888:3888\n")
+    found = errors([str(path) for path in tmp_path.glob("[dz]*")])
+    assert [(one.rule, one.line) for one in found] == [("dcs-quorum", 2)]
+
+
+def test_vip_manager_must_watch_the_leader_key(tmp_path: Path) -> None:
+    paths, text = (
+        write(tmp_path, "patroni"),
+        "trigger-key: /service/{}/leader\ntrigger-value: db1\nip: 10.0.0.9\n",
+    )
+    (file := tmp_path / "vip-manager.yml").write_text(text.format("other"))
+    assert corrected_files(paths) == {str(file): text.format("shop").encode()}

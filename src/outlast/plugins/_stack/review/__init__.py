@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from codecs import BOM_UTF8
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from difflib import SequenceMatcher
@@ -43,18 +44,20 @@ def review_files(paths: Sequence[str], patch: Mapping[str, str] | None = None) -
 
 def corrected_files(paths: Sequence[str]) -> dict[str, bytes]:
     """Return the new content of each file in which an error can be corrected. Raises ConfigError."""
-    snapshot, corrected, tried = FileSnapshot(), dict[str, bytes](), set[tuple[str, str]]()
+    snapshot, corrected, tried = FileSnapshot(), dict[str, bytes](), set[tuple[str, str, int]]()
+    errors: set[tuple[str, str]] = set()  # one may turn into a warning once another node's copy is corrected
     with snapshot.active():
         # An edit moves lines and may settle other errors, so a file is reviewed again after each.
         for _ in range(_EDITS_MAX):
             changed: set[Path] = set()
-            for item, edit in _review(paths).found.items():
-                if (
-                    edit
-                    and Path(item.file).resolve() not in changed
-                    and (item.file, item.summary) not in tried
-                ):
-                    tried.add((item.file, item.summary))
+            found = _review(paths).found
+            errors |= {(item.file, item.summary) for item in found if item.severity == "error"}
+            counts = Counter((item.file, item.summary) for item in found)
+            for item, edit in found.items():
+                attempt = (item.file, item.summary, counts[item.file, item.summary])
+                is_open = attempt[:2] in errors and attempt not in tried
+                if edit and is_open and Path(item.file).resolve() not in changed:
+                    tried.add(attempt)
                     with suppress(NotEditableError):
                         if (new := edit(old := text_of(item.file))) != old:
                             corrected[item.file] = _encoded(content_of(item.file), old, new)
@@ -102,10 +105,11 @@ def _review(paths: Sequence[str]) -> FileReview:
     read_files(review, paths, stack)
     for manager in _MANAGERS:
         manager.check(review)
-    if not stack:
-        for file in review.of("postgresql"):
+    for file in (one for one in review.files if not one.host):
+        if file.root.kind == "postgresql":  # it may be a fragment, so report nothing as missing
+            file.root = FileSetting("postgresql", "")
             servers.check_parameters(review, file, patroni=bool(review.of("patroni")))
-        for file in review.of("pg_hba"):
+        elif file.root.kind == "pg_hba":
             servers.check_hba(review, list(file.entries.values()))
     servers.check_logins(review)
     proxies.check_proxies(review)

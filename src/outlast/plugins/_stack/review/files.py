@@ -75,8 +75,10 @@ def read_files(review: FileReview, paths: Sequence[str], stack: Stack | None) ->
             _add(review, FileSetting("etcd", str(path), 1, is_certain=kind == "unit"))
         elif kind and (not stack or kind == "consul"):
             _add(review, FileSetting(kind, str(path), 1))
-        elif kind not in ("", "unit", "compose", "sysctl"):
+        elif kind not in ("", "unit", "compose", "sysctl") or not file.content:
             review.add("not-reviewed", FileSetting("", str(path)), reason="no host is known to use it")
+            if kind in ("postgresql", "pg_hba"):
+                _add(review, FileSetting(kind, str(path), 1, is_certain=False))
 
 
 def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
@@ -169,7 +171,14 @@ def _read_server(review: FileReview, service: HostService) -> None:
         _read_assignments(file, _origin(host, path), host, [path])
     review.files.append(file)
     if origin := _origin(
-        host, find(dig(section, "parameters", "hba_file") or file["hba_file"].text, "pg_hba.conf")
+        host,
+        find(
+            dig(section, "parameters", "hba_file")
+            or (
+                service.settings().get("hba_file") if service.program == "postgres" else file["hba_file"].text
+            ),
+            "pg_hba.conf",
+        ),
     ):
         _add(review, FileSetting("pg_hba", origin, 1), host)
 
@@ -231,7 +240,7 @@ def _read_assignments(
     file: FileSettings, origin: str, host: StackHost, seen: list[str], section: str = ""
 ) -> None:
     """Add the ``name = value`` lines of the last path in seen, and of the files that it includes."""
-    path = seen[-1]
+    path, root = seen[-1], file.root
     for number, line in enumerate((text_of(origin) if origin else host.text(path)).split("\n"), start=1):
         if header := re.match(r"\s*\[(\w+)\]", line):
             section = f"{header[1]}."
@@ -248,4 +257,6 @@ def _read_assignments(
                     file.root = replace(file.root, is_certain=False)
                     file.entries = {key: replace(one, is_certain=False) for key, one in file.entries.items()}
             elif origin:
-                file.entries[section + name] = FileSetting(file.root.kind, origin, number, (name,), value)
+                file.entries[section + name] = replace(
+                    root, file=origin, line=number, path=(name,), value=value
+                )

@@ -9,7 +9,7 @@ rules:
   not-reviewed:
     severity: note
     rollout: ""
-    summary: "This file was not reviewed: {reason}"
+    summary: "This file was not fully reviewed: {reason}"
   syntax:
     severity: error
     rollout: ""

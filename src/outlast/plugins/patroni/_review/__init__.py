@@ -1,4 +1,4 @@
-"""Reviews Patroni's files. Sources: its "YAML Configuration Settings", "Dynamic Configuration Settings" and config.py."""
+"""Reviews Patroni's files. Sources: its manual, "Patroni configuration", and its config.py."""
 
 from __future__ import annotations
 
@@ -36,19 +36,29 @@ def check(review: FileReview) -> None:
                 reason="it belongs to another cluster, so only its keys were checked",
             )
     seeds = {file: file.below(DYNAMIC) for file in files if file[DYNAMIC]}
+    _compare_seeds(review, [] if live else list(seeds.values()))
     for file in files:
         dynamic = next(iter(live), seeds.get(file) or next(iter(seeds.values()), file.below(DYNAMIC)))
         _check_node(review, file, dynamic)
         _check_timing(review, file, dynamic)
         _check_roles(review, files, file, dynamic)
-    for key in () if live else dict.fromkeys(key for seed in seeds.values() for key in seed.entries):
-        copies = [seed[key] for seed in seeds.values()]
-        if not any(isinstance(one.value, dict) or isinstance(one.path[-1], int) for one in copies):
-            review.expect_same("patroni-seeds-differ", [replace(one, value=one.word) for one in copies])
     if files:
         _compare_nodes(review, files)
+        _check_vip_manager(review, files)
         check_store(review, files)
     check_etcd(review)
+
+
+def _compare_seeds(review: FileReview, seeds: Sequence[FileSettings]) -> None:
+    """Compare the nodes' bootstrap.dcs. The first one seeds a lab, so a value that only others have may never apply."""
+    for key in dict.fromkeys(key for seed in seeds for key in seed.entries):
+        copies = [seed[key] for seed in seeds]
+        if not any(isinstance(one.value, dict) or isinstance(one.path[-1], int) for one in copies):
+            review.expect_same("patroni-seeds-differ", [replace(one, value=one.word) for one in copies])
+        whole = re.sub(r"\.\d+$", "", key)
+        for seed in seeds:
+            if seed[key] and seed[whole].word != seeds[0][whole].word:
+                seed.entries[key] = replace(seed[key], is_certain=False)
 
 
 def _hide_overridden(review: FileReview, file: FileSettings) -> None:
@@ -145,7 +155,7 @@ def _check_node(review: FileReview, file: FileSettings, dynamic: FileSettings) -
         logins=logins,
         may_lead=may_lead,
         api_port=_check_address(review, file, "restapi", 8008)[1],
-        api_has_tls=bool(file["restapi.certfile"]),
+        api_has_tls=bool(file["restapi.certfile"]) or "PATRONI_RESTAPI_CERTFILE" in review.variables,
     )
     review.nodes.append(node)
     listening = [review.machine(one) for one in file["postgresql.listen"].text.split(",")]
@@ -171,23 +181,35 @@ def _check_address(
     hosts, port = host_and_port(listen.text, usual)
     written, advertised = host_and_port(connect.text or listen.text, usual)
     host, bound = review.machine(written.partition(",")[0]), review.machine(hosts.partition(",")[0])
-    machines = {
-        review.machine(one[f"{part}.connect_address"].text)
-        for one in review.of("patroni")
-        for part in ("postgresql", "restapi")
-    }
+    peers = [
+        one for one in review.of("patroni") if one is not file and one["scope"].text == file["scope"].text
+    ]
+    machines = {review.machine(one[f"{section}.connect_address"].text) for one in peers} - {"", "localhost"}
+    own = bound if is_address(bound) else review.machine(file["restapi.connect_address"].text)
+    own = "" if own in (*machines, "localhost") else own
     if not connect.is_certain:
         return "", None
     if host == "localhost" or written in ("0.0.0.0", "*"):
-        edit = connect.set_to(f"{bound}:{port}") if is_address(bound) else None
-        is_spread = bool(machines - {"", "localhost"}) and len(review.of("patroni")) > 1
-        review.add("patroni-connect-address", connect, edit, sure=is_spread and bool(connect))
-        return bound, port
+        edit = connect.set_to(f"{own}:{port}") if own else None
+        review.add(
+            "patroni-connect-address", connect, edit, sure=bool(connect and peers and (own or machines))
+        )
+        return own or bound, port
+    twins = [one for one in peers if one[f"{section}.connect_address"].text == connect.text]
+    if connect and host and twins and own not in ("", host):
+        review.add(
+            "patroni-shared-address", connect, connect.set_to(f"{own}:{advertised}"), other=twins[0].root.file
+        )
+        return own, port
     if review.excludes(hosts, host):
-        if bound != "localhost":  # address translation can explain that, unless the address is another node's
+        # Address translation can explain another address, unless the REST API binds the advertised one.
+        if bound != "localhost" and review.machine(file["restapi.listen"].text) != host:
             review.add("patroni-address-mismatch", connect, sure=False, listen=listen.text)
-            return bound if bound in machines else host, port
-        edit = listen.set_to(f"{written},{hosts}:{port}" if section == "postgresql" else f"{written}:{port}")
+            return bound if review.machine(
+                file["restapi.connect_address"].text
+            ) == bound else host, advertised
+        keeps_local = section == "postgresql" and bound == "localhost" and review.of("pgbouncer")
+        edit = listen.set_to(f"{written},{hosts}:{port}" if keeps_local else f"{written}:{port}")
         review.add("listen-address", listen, edit, sure=port == advertised, host=written)
     elif listen and host and port != advertised and ":" not in hosts:
         review.add(
@@ -207,7 +229,7 @@ def _check_timing(review: FileReview, file: FileSettings, dynamic: FileSettings)
         if isinstance(dynamic[key].value, str) and re.fullmatch(r"\d+ *[a-z]+", dynamic[key].text):
             review.add("patroni-timing-unit", dynamic[key], dynamic[key].substitute(r"(?<=\d) *s\b", ""))
         elif value != asked[key]:
-            review.add("patroni-timing", dynamic[key] or dynamic["ttl"], setting=key, used=value, **asked)
+            review.add("patroni-timing", dynamic[key] or dynamic["ttl"], setting=key, used=value, asked=asked)
     margin, mode = file["watchdog.safety_margin"], file["watchdog.mode"]
     timeout = used["ttl"] // 2 if margin.number(5) == -1 else used["ttl"] - margin.number(5)
     if timeout < used["loop_wait"] and mode.word != "off":
@@ -240,11 +262,14 @@ def _compare_nodes(review: FileReview, files: Sequence[FileSettings]) -> None:
     review.expect_same("patroni-scope", [one["namespace"] for one in files], "service")
     review.expect_unique("duplicate-identity", [one["name"] for one in files])
     named = {one["name"].text: one for one in files}
-    for key in ("postgresql.connect_address", "restapi.connect_address"):
-        review.expect_unique(
-            "patroni-shared-address",
-            [one[key] for one in named.values() if review.machine(one[key].text) not in ("", "localhost")],
-        )
+    review.expect_unique(
+        "patroni-shared-address",
+        [
+            replace(file["postgresql.connect_address"], value=f"{node.host}:{node.port}")
+            for file, node in zip(files, review.nodes, strict=True)
+            if file in named.values() and node.host not in ("", "localhost")
+        ],
+    )
     needs_password = all(
         node.hba and not any(re.match(r"host(?!.*(127\.|::1)).*(trust|cert)", one.text) for one in node.hba)
         for node in review.nodes
@@ -262,15 +287,15 @@ def _compare_nodes(review: FileReview, files: Sequence[FileSettings]) -> None:
     programs = [one["postgresql.bin_dir"] for one in files]
     versions = [replace(one, value=found) for one in programs if (found := version_in(one.text))]
     review.expect_same("patroni-version", versions)
-    for file in review.of("vip-manager") if files[0]["scope"] else ():
+
+
+def _check_vip_manager(review: FileReview, files: Sequence[FileSettings]) -> None:
+    named = {one["name"].text for one in files}
+    watchers = [one for one in review.of("vip-manager") if one["dcs-type"].word != "patroni"]
+    for file in watchers if files[0]["scope"] and files[0]["namespace"].is_certain else ():
         key = re.sub("/+", "/", f"/{files[0]['namespace'].text or 'service'}/{files[0]['scope'].text}/leader")
-        if file["dcs-type"].word == "patroni":
-            continue
-        if file["trigger-key"].text.strip("/") != key.strip("/"):
+        if file["trigger-key"] and file["trigger-key"].text.strip("/") != key.strip("/"):
             review.add("vip-manager-key", file["trigger-key"], file["trigger-key"].set_to(key), right=key)
         if file["trigger-value"] and file["trigger-value"].text not in named and "" not in named:
             review.add("vip-manager-value", file["trigger-value"], sure=review.node_count == len(files))
-    review.expect_unique(
-        "duplicate-identity",
-        [one["trigger-value"] for one in review.of("vip-manager") if one["dcs-type"].word != "patroni"],
-    )
+    review.expect_unique("duplicate-identity", [one["trigger-value"] for one in watchers])

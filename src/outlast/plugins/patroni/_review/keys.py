@@ -5,7 +5,6 @@ Patroni's own validator opens sockets, accepts unknown keys and lacks many valid
 
 from __future__ import annotations
 
-import os
 import re
 from dataclasses import replace
 from functools import cache
@@ -61,7 +60,10 @@ def check_keys(review: FileReview, file: FileSettings, prefix: str = "") -> None
         ):
             home = section
         elif homes and (section != "tags" or "_" in key):
-            right, home = key, max(homes, key=lambda name: len(os.path.commonprefix([name, section])))
+            right, home = (
+                key,
+                max(homes, key=lambda name: -len(set(name.split(".")) ^ set(section.split(".")))),
+            )
         else:
             if section != "tags":  # any other tag is the user's own
                 review.add("patroni-unknown-key", one)

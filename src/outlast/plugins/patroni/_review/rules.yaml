@@ -109,7 +109,7 @@ rules:
     correction: Remove the section unless this cluster is meant to follow another.
   patroni-timing:
     severity: warning
-    summary: Patroni does not accept ttl {ttl} with loop_wait {loop_wait} and retry_timeout {retry_timeout}
+    summary: Patroni does not accept ttl {asked[ttl]} with loop_wait {asked[loop_wait]} and retry_timeout {asked[retry_timeout]}
     consequence: It runs with {setting} {used} instead.
     correction: Keep loop_wait + 2 × retry_timeout within ttl, with ttl at least 20 and retry_timeout at least 3.
   patroni-timing-unit:
@@ -362,6 +362,11 @@ rules:
     summary: "{key} shares no endpoint with the other nodes"
     consequence: If this is another DCS, the node becomes a second primary.
     correction: List the same members on all nodes.
+  dcs-port:
+    severity: warning
+    summary: "{key} names a port on which etcd at {host} does not listen for clients"
+    consequence: Patroni cannot connect to that endpoint.
+    correction: Use the port in that member's listen-client-urls.
   dcs-v2:
     severity: warning
     rollout: ""
@@ -376,9 +381,9 @@ rules:
   etcd-listen:
     severity: error
     across: true
-    summary: "{key} lacks the address or port at which others reach {host}"
+    summary: "{key} lacks {host}, at which others reach this member"
     consequence: They cannot connect to this member.
-    correction: Use the same address and port on both sides.
+    correction: Add that address.
   etcd-timing:
     severity: error
     summary: "{key} is {value}, but the election timeout must be between five heartbeats and 50 s"
@@ -401,7 +406,7 @@ rules:
   etcd-force-new:
     severity: error
     in: etcd
-    when: {force-new-cluster: on|1, initial-cluster: ".*,.*"}
+    when: {force-new-cluster: on|1, initial-cluster: ".*,.*=.*"}
     summary: "{key} is on"
     consequence: At its next start, this member drops all others and forms its own cluster.
     correction: Remove the setting.

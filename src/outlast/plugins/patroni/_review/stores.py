@@ -45,18 +45,18 @@ def check_store(review: FileReview, files: Sequence[FileSettings]) -> None:
             review.add("dcs-other-endpoints", at)
     for file in review.of("etcd"):
         for at in (
-            one["etcd"] for one, name in stores.items() if name == "etcd" and not file["enable-v2"].is_on
+            one["etcd"]
+            for one, name in stores.items()
+            if name == "etcd" and file.root.is_certain and not file["enable-v2"].is_on
         ):
             review.add("dcs-v2", at)
         listen, host = file["listen-client-urls"], review.machine(file["initial-advertise-peer-urls"].text)
         ports = {None, *(host_and_port(one)[1] for one in words_of(listen.text))}
-        if listen and any(
-            host == other and (review.excludes(listen.text, host) or port not in ports)
-            for other, port in endpoints
-        ):
-            review.add(
-                "etcd-listen", listen, sure=review.machine(listen.text) in ("localhost", host), host=host
-            )
+        if host in hosts and review.excludes(listen.text, host):
+            review.add("etcd-listen", listen, sure=review.machine(listen.text) == "localhost", host=host)
+        for at, listed in lists if listen and host else ():
+            if any(review.machine(one) == host and host_and_port(one)[1] not in ports for one in listed):
+                review.add("dcs-port", at, host=host)
 
 
 def _members(review: FileReview, program: str) -> list[tuple[FileSetting, list[str]]]:

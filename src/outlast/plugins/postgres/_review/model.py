@@ -159,7 +159,7 @@ class FileReview:
         variables: The environment variables that any file sets.
         node_count: The number of PostgreSQL servers, or 0 if there may be more than the files show.
         is_one_cluster: Whether the files are known to belong together. If not, rules marked ``across`` only warn.
-        found: Each item, with its correction if it is an error that has one.
+        found: Each item, with its correction if it has one.
     """
 
     rules: Mapping[str, Any]
@@ -204,7 +204,7 @@ class FileReview:
         """Report a setting. An error that is not sure becomes a warning. words: fill the rule's texts."""
         rule, dotted = self.rules[name], ".".join(part for part in at.path if isinstance(part, str))
         sure = sure and at.is_certain and (self.is_one_cluster or not rule.get("across"))
-        severity = "warning" if rule["severity"] == "error" and not sure else rule["severity"]
+        severity: Any = "warning" if rule["severity"] == "error" and not sure else rule["severity"]
         words = {"key": dotted, "value": shown(at.value) or "empty" if at else "not set"} | words
         texts = {key: rule.get(key, "").format(**words) for key in ("summary", "consequence", "correction")}
         usual = (text for start, text in self.rollouts.items() if f"{at.kind} {dotted}".startswith(start))
@@ -212,7 +212,7 @@ class FileReview:
         texts["correction"] = " ".join(filter(None, [texts["correction"], *steps]))
         if at.file:
             item = ReviewItem(file=at.file, line=at.line, severity=severity, rule=name, **texts)
-            self.found.setdefault(item, edit if severity == "error" else None)
+            self.found.setdefault(item, edit)
 
     def apply(self, group: str, settings: FileSettings, **facts: bool) -> None:
         """Apply a group of rules that need no code. facts: further switches that ``when`` can name."""
@@ -249,7 +249,7 @@ class FileReview:
     def check_spelling(self, settings: FileSettings, known: Sequence[str]) -> None:
         """Report the keys that are at most two letters away from a known key that is missing."""
         for key, one in settings.entries.items():
-            right = closest(key, known)
+            right = closest(key, known) if key not in known else ""
             if right and not settings[right] and abs(len(key) - len(right)) < 2 and not key[-1].isdigit():
                 letters, wanted = Counter(key), Counter(right)
                 if (letters - wanted).total() + (wanted - letters).total() <= 2:

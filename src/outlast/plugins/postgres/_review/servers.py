@@ -138,7 +138,7 @@ def refusal(
     kind, method = next(
         ((one.kind, one.method) for _, one in models if one.method != "trust"), ("host", "md5")
     )
-    address = f"{host}/32" if is_address(host) else host
+    address = f"{host}/32" if is_address(host) else {"localhost": "samehost"}.get(host, host)
     new = " ".join(filter(None, [kind if host else "local", *login, address, method]))
 
     def edit(text: str) -> str:
@@ -155,7 +155,9 @@ def check_hba(review: FileReview, lines: Sequence[FileSetting]) -> None:
     """Review one list of pg_hba rules."""
     for one in lines:
         if not _UNREADABLE.search(one.text) and (reason := rule_error(one.text)):
-            review.add("hba-syntax", one, reason="check its options" if "=" in one.text else reason)
+            kind = one.text.split()[0]
+            edit = one.substitute(re.escape(kind), kind.lower()) if not rule_error(one.text.lower()) else None
+            review.add("hba-syntax", one, edit, reason="check its options" if "=" in one.text else reason)
     rules = [rule for _, rule in _rules(lines) if rule.method != "reject" and not _is_local(rule)]
     if lines and all(rule.databases == [REPLICATION] for rule in rules) and not review.of("pgbouncer"):
         review.add("hba-no-clients", lines[0])
