@@ -11,12 +11,16 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from outlast.clock import now_ns, seconds_between
 from outlast.moved import moved_names
 from outlast.systems.base import Cluster, ClusterView
 from outlast.systems.probes import ConfirmsHealth, leadership_trouble
 from outlast.systems.wait import wait_for
 
 LOOKS: Final = 2
+_RETRY_SHARE: Final = 0.1
+_RETRY_MAX_S: Final = 1.5
+"""Each check logs in to every server, so a long wait checks less often."""
 APART_S: Final = 0.3
 RETRY_S: Final = 0.15
 """Added to the pause after a probe that found the cluster unhealthy. Each probe logs in to every server."""
@@ -27,7 +31,7 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
 
     without: members that need not be back, because a fault on them is never healed.
     """
-    held = 0
+    held, began_ns = 0, now_ns()
 
     async def unmet() -> str:
         nonlocal held
@@ -42,7 +46,9 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
             await asyncio.sleep(APART_S)
             return "the cluster passed one health check, and a second one is pending"
         if missing:
-            await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(
+                min(RETRY_S + _RETRY_SHARE * seconds_between(began_ns, now_ns()), _RETRY_MAX_S)
+            )
         return missing
 
     return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to become healthy")

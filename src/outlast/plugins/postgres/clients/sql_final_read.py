@@ -16,7 +16,7 @@ from outlast.errors import ClusterError
 from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
 from outlast.history.wording import plural
-from outlast.pace import scaled, scaled_deadline_ns
+from outlast.pace import scaled, scaled_deadline_ns, unscaled
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.servers.timeline_marks import with_marked_timeline
@@ -61,7 +61,7 @@ class SqlFinalRead:
         excused: Collection[str] = (),
     ) -> None:
         self._excused = excused
-        self._patience_s = CATCH_UP_TIMEOUT_S if recovered else LAST_LOOK_S
+        self._patience_s = CATCH_UP_TIMEOUT_S if recovered else unscaled(LAST_LOOK_S)
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
         self._tables = [table for workload in workloads for table in workload.tables]
@@ -152,7 +152,7 @@ class SqlFinalRead:
         """
         content = None
         patience_s = EXCUSED_S if node in self._excused else self._patience_s
-        deadline = scaled_deadline_ns(patience_s)
+        deadline, pause_s = scaled_deadline_ns(patience_s), POLL_S
         while now_ns() < deadline:
             try:
                 connection = await self._connect(node)
@@ -170,7 +170,8 @@ class SqlFinalRead:
                     await connection.close()
             except (psycopg.Error, OSError, TimeoutError):
                 pass  # not up yet: what matters is whether it is up at the deadline
-            await asyncio.sleep(POLL_S if content is None else UNPOSITIONED_POLL_S)
+            await asyncio.sleep(pause_s if content is None else UNPOSITIONED_POLL_S)
+            pause_s = min(1.5 * pause_s, UNPOSITIONED_POLL_S)
         return None
 
     async def _table_hashes(self, node: str) -> Mapping[str, str]:
