@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Container, Mapping
-from typing import Final
+from typing import Any, Final, cast
 
 from pydantic import JsonValue
 from ruamel.yaml import YAML
@@ -16,6 +16,7 @@ from outlast.config.loader import load_clusters, preset_names
 from outlast.config.sections import SECTIONS
 from outlast.config.serialise import to_document
 from outlast.config.timeline_check import with_late_heals_at_end
+from outlast.config.timeouts import NONE
 
 LINE_CHARS: Final = 110
 _ORDER: Final = (
@@ -68,6 +69,11 @@ def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
         for key, value in to_document(drill).items()
         if key == "name" or (key != "cluster" and value != plainest[key])
     }
+    for name, load in drill.workload.items():
+        if load.timeouts:  # a null would be left out, and the default timeout would be back
+            cast("Any", document)["workload"][name]["timeouts"] = {
+                key: value or NONE for key, value in load.timeouts.items()
+            }
     return yaml_text({**document, "cluster": _as_needs(cluster)})
 
 
