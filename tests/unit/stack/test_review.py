@@ -91,7 +91,7 @@ MISTAKES = {
         ("db*", FSYNC, "fsync: off", "fsync", 14, "fixed"),
         ("db*", FSYNC, "synchronous_commit: local", "commit-skips-standby", 14, "fixed"),
         ("db*", FSYNC, "wal_log_hints: false", "patroni-rewind-needs-hints", 14, "fixed"),
-        ("db*", FSYNC, "archive_mode: on", "archive-fails", 13, "warning"),
+        ("db*", FSYNC, "archive_mode: on", "archive-missing", 13, "warning"),
         ("db*", FSYNC, "wal_keep_size: 1gb", "invalid-parameter", 14, "warning"),
         ("db2*", "  data_dir", "  parameters: {fsync: no}\n  data_dir", "fsync", 19, "fixed"),
         ("db*", "  data_dir", "  use_slots: false\n  data_dir", "patroni-misplaced-key", 19, "warning"),

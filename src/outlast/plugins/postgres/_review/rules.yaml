@@ -166,10 +166,17 @@ rules:
     consequence: Unless the cluster has data checksums, a former primary cannot be rewound.
     correction: Set wal_log_hints to on.
   archive-fails:
+    severity: error
+    in: postgresql
+    when: {archive_command: 'off|(\S*/)?false\b[^|;]*|exit [1-9]\d*', archive_mode: on|always|1, archive_library: ""}
+    summary: archive_mode is on, but archive_command always fails
+    consequence: No WAL is archived or removed, so the disk fills and the primary stops.
+    correction: Set a working archive_command, or turn archive_mode off and restart.
+  archive-missing:
     severity: warning
     in: postgresql
-    when: {archive_command: '|off|(\S*/)?false\b[^|;]*|exit [1-9]\d*', archive_mode: on|always|1, archive_library: ""}
-    summary: archive_mode is on, but archive_command is missing or always fails
+    when: {archive_command: "", archive_mode: on|always|1, archive_library: ""}
+    summary: archive_mode is on, but archive_command is missing
     consequence: No WAL is archived or removed, so the disk fills and the primary stops.
     correction: Set a working archive_command, or turn archive_mode off and restart.
   archive-discards:
