@@ -27,6 +27,8 @@ from outlast.hosts.state import RUNS
 
 FILES: Final = Path(__file__).with_name("sound_cluster")
 SERIAL: Final = "--jobs 1"
+SKIPPED: Final = ("dcs-host-power-off", "client-without-timeouts", "second-failover")
+"""The benchmark keeps to ten failures, so that its figures compare between releases."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +83,7 @@ def _assess(*options: str) -> Measured:
         "--seed",
         "1",
         "--json",
+        *(f"--skip={name}" for name in SKIPPED),
         *options,
     ]
     with tempfile.TemporaryDirectory() as runs, tempfile.TemporaryFile() as out:
@@ -105,6 +108,9 @@ def _assess(*options: str) -> Measured:
                 f"the assessment exited with status {process.returncode}",
                 hint=f"run outlast assess {FILES} to see why",
             )
+        for run in Path(runs).glob("*/runs/*/*/"):
+            if (live := read_live(run)) and live.verdict == "invalid":  # its store is about to go
+                subprocess.run([*command[:3], "report", str(run)], stdout=sys.stderr, check=False, timeout=60)
         out.seek(0)
         tested: list[dict[str, Any]] = json.load(out)["tested"]
         return Measured(

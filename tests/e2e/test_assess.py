@@ -80,10 +80,10 @@ def test_ctrl_c_reports_the_loss_found_so_far_and_leaves_no_lab(tmp_path: Path) 
 
 @pytest.mark.slow
 @pytest.mark.alone
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1500)
 def test_asynchronous_patroni_without_a_watchdog_gets_two_verified_remedies(tmp_path: Path) -> None:
     (file := tmp_path / "patroni.yml").write_text(PATRONI_YML)
-    done = outlast("assess", str(file), "--json", timeout_s=700)
+    done = outlast("assess", str(file), "--json", "--no-simulate", "--budget=18m", timeout_s=1200)
     assert (done.code, done.json["verdict"]) == (1, "fail"), done.err
     for kind in ("lost_writes", "two_writers"):
         assert any(one["remedy"] and one["remedy"]["verified"] for one in confirmed(done.json, kind)), (

@@ -66,7 +66,11 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
         _check("split_brain", not run.two_writers_s, run.two_writers_s, 0),
         outage,
         _check("replicas_equal", run.rejoins, run.rejoins, True),
-        *([] if wanted is None else [_check("leader_changes", failover == wanted, int(failover), wanted)]),
+        *(
+            []
+            if wanted is None
+            else [_check("leader_changes", failover == bool(wanted), int(failover), wanted)]
+        ),
     ]
     primaries = [(0.0, "a"), *([(20.0, "b")] if failover else [])]
     report = run_of(

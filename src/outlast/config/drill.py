@@ -308,6 +308,11 @@ class DrillSpec:
         default=False,
         description="count the downtime limit again from each fault that removes a member, as chaos does",
     )
+    worst_timing: Switch = Field(
+        default=False,
+        description="delay each fault until the earlier steps are over, the cluster is healthy, and the manager has "
+        "just finished a round of its loop, so that detection takes longest",
+    )
     level: Level = Field(default="read-committed", description="isolation level of the clients' transactions")
     route: RouteName | None = Field(
         default=None,

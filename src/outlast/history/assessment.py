@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Literal
 
 from outlast.history._lab_differences import LabDifference
+from outlast.history._review import ReviewItem
 
 
 class FindingKind(StrEnum):
@@ -52,7 +53,9 @@ class TriedRemedy:
     Attributes:
         settings: Keys of the cluster file, as ``--set`` takes them.
         cost: What the user gives up.
-        verified: Whether the finding's drill ran on a real cluster with this change, and no longer showed it.
+        verified: Whether the whole list of failures ran on a real cluster with the recommended change, and showed
+            neither the finding nor a new one. For the recommendation itself, no finding may remain.
+        corrects_review: Whether it also corrects errors that the review has found.
         result: What that run showed, or why there was none.
         replay: The command that runs the drill with the change.
     """
@@ -66,6 +69,7 @@ class TriedRemedy:
     changes: tuple[ConfigChange, ...] = ()
     replay: str = ""
     store: str = ""
+    corrects_review: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -78,6 +82,7 @@ class AssessedFinding:
         runs: The real runs of its drill that reached a verdict. ``failed`` counts those that showed it.
         accepted: Whether it is within what the user accepts (``--rpo``), or is a wait by design that no ``--rto``
             forbids, so that it does not fail the assessment.
+        remaining_risk: Whether it is accepted because it needs overlapping faults, or no setting prevents it.
         by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost writes.
         lost_window_s: The time in which the lost writes were acknowledged.
         no_remedy: Why ``remedy`` is None.
@@ -104,6 +109,7 @@ class AssessedFinding:
     remedy: TriedRemedy | None = None
     no_remedy: str = ""
     other_failures: tuple[str, ...] = ()
+    remaining_risk: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,6 +118,7 @@ class TestedFailure:
 
     Attributes:
         note: Why the outage is not a recovery time, or was not judged.
+        fails_with: The findings of this failure that fail an assessment.
     """
 
     __test__ = False  # pytest would collect it by its name
@@ -129,6 +136,7 @@ class TestedFailure:
     replay: str = ""
     store: str = ""
     note: str = ""
+    fails_with: tuple[FindingKind, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +176,8 @@ class Assessment:
         warnings: What was assumed, and remarks on the configuration or the simulation.
         differences: How the labs differed from the user's files. Unless ``differences_accepted``, a decisive one rules
             out a pass.
-        recommendation: The verified remedies together, as one change to the user's files.
+        recommendation: One change for all findings. ``patch_file`` holds its diffs, and ``tested_with_fix`` its runs.
+        review: What was read from the user's files, without a lab.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -188,3 +197,6 @@ class Assessment:
     duration_s: float = 0.0
     differences: tuple[LabDifference, ...] = ()
     differences_accepted: bool = False
+    review: tuple[ReviewItem, ...] = ()
+    tested_with_fix: tuple[TestedFailure, ...] = ()
+    patch_file: str = ""

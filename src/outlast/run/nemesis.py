@@ -17,6 +17,7 @@ from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
 from outlast.history.history import FaultRecord
+from outlast.run._worst_timing import worst_moment
 from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
@@ -36,7 +37,7 @@ class Nemesis(Injections):
 
     seed: behind every choice. injector: finds a fault by name. keep: takes over a fault with ``heal: never``;
     without it such a fault is healed at the end. records: one a step that came to its time, in order
-    of injection. observed: makes the wait for a failover cheaper.
+    of injection. observed: makes the wait for a failover cheaper. worst_timing: as in a drill.
     """
 
     def __init__(
@@ -48,6 +49,8 @@ class Nemesis(Injections):
         injector: Callable[[str], Fault] = fault,
         keep: Callable[[OpenInjection], None] | None = None,
         observed: Observed | None = None,
+        *,
+        worst_timing: bool = False,
     ) -> None:
         super().__init__(cluster, 0, say)
         self._plan = plan
@@ -55,6 +58,7 @@ class Nemesis(Injections):
         self._fault = injector
         self._keep = keep
         self._observed = observed
+        self._worst_timing = worst_timing
         self._tasks: list[asyncio.Task[None]] = []
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
@@ -97,6 +101,13 @@ class Nemesis(Injections):
         if planned > end_ns:
             return
         await asyncio.sleep(seconds_until(planned - AIM_NS))
+        if self._worst_timing and step.heal != 0:  # an operator's action is never detected
+            if place:
+                await asyncio.wait(self._tasks[:place])
+            await worst_moment(
+                self._cluster, step.on, step_rng(self._seed, place), self._say, is_first=not place
+            )
+            planned = now_ns() + AIM_NS
         self._overdue.add(place)
         try:
             # Repeats that wait for the same target would all strike the moment it is back.

@@ -29,6 +29,7 @@ from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.stated_limits import check_limits_on
 from outlast.run.timeline_fit import check_timeline_fits
 from outlast.systems.base import CAPABILITIES, Cluster
+from outlast.systems.registry import system
 from outlast.systems.safety import HasSafetyLimits
 from outlast.workloads import WORKLOADS
 
@@ -85,6 +86,13 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
             )
     if spec is not None:
         check_targets(drill, spec)
+        if drill.worst_timing and not system(spec.system)._loop_query(spec):
+            raise ConfigError(
+                "Outlast cannot see this manager's loop",
+                file=f"drill {drill.name}",
+                key="worst_timing",
+                hint="remove the key",
+            )
     plan = make_plan(drill)
     validate_checks(drill)
     check_permanent(drill)

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal
+from typing import Final, Literal
 
 from outlast.config.drill import DrillSpec
 from outlast.history.assessment import FindingKind
+
+_REVIEW_KEY: Final = "review"
+"""Among a change's settings, it stands for the corrections of the errors that the review has found in the files."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -19,6 +22,7 @@ class FailureMode:
         tolerated: Whether the cluster should keep its primary, so that a failover is a finding.
         needs_failover: Whether the fault lasts so long that another node should take over before it is healed.
         needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "".
+        outlasts_limit: Whether its fault must last beyond the RTO, because healing would end the outage.
     """
 
     drill: DrillSpec
@@ -26,6 +30,7 @@ class FailureMode:
     tolerated: bool = False
     needs_failover: bool = False
     needs_manual_recovery: str = ""
+    outlasts_limit: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,6 +16,7 @@ from typing import Generic, Protocol, TypeVar
 from outlast.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.history._review import ReviewItem
 from outlast.history.assessment import UntestedItem
 from outlast.hosts.base import Lab
 from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
@@ -184,6 +185,18 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     def _packed(self, spec: ClusterSpec) -> bytes:
         """Return what ``outlast drill --packed`` needs to run this cluster without the user's files, if anything."""
         return b""
+
+    def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        """Return the review of the files that a cluster runs, or None if it runs none of the user's."""
+        return None
+
+    def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
+        """Return the cluster without the lab's workarounds for its programs' defects, unless the user asks for them."""
+        return spec
+
+    def _loop_query(self, spec: ClusterSpec) -> str:
+        """Return SQL whose result changes with each round of the manager's loop on a node, or ""."""
+        return ""
 
     _extra_start_s = 0.0
     """How much longer than most its labs take to start."""

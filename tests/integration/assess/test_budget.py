@@ -30,53 +30,28 @@ def lossy(drill: DrillSpec, spec: ClusterSpec) -> Happening:
     return Happening(lost=5 * (drill.name == "partition" and spec.sync == "off"))
 
 
-@pytest.mark.parametrize(
-    ("budget_s", "order"),
-    [
-        (100, ["partition", "partition on"]),
-        (150, ["partition", "partition on", "manager"]),
-        (200, ["partition", "manager", "partition on", "blip"]),
-    ],
-)
-async def test_a_severe_finding_gets_its_remedy_before_time_runs_out(
-    assess: Assess, budget_s: int, order: list[str]
-) -> None:
+@pytest.mark.parametrize(("budget_s", "runs"), [(100, 2), (200, 4), (290, 6)])
+async def test_a_fix_is_verified_only_once_the_whole_list_has_run_with_it(assess, budget_s, runs):
     labs = ScriptedLabs(lossy)
     result = await assess(labs, budget_s=budget_s)
-    assert [f"{drill.name} {spec.sync}".removesuffix(" off") for drill, spec in labs.runs] == order
+    order = [(name, sync) for sync in ("off", "on") for name in ("partition", "manager", "blip")]
+    assert [(drill.name, spec.sync) for drill, spec in labs.runs] == order[:runs]
     assert result.duration_s <= budget_s
-    assert result.findings[0].remedy and result.findings[0].remedy.verified
+    assert result.findings[0].remedy.verified is result.recommendation.verified is (runs == 6)
 
 
-@pytest.mark.parametrize(
-    ("budget_s", "verdict", "untested"), [(60, "unknown", ["manager", "blip"]), (100, "pass", ["blip"])]
-)
-async def test_an_exhausted_budget_passes_only_if_every_dangerous_failure_was_tested(
-    assess: Assess, budget_s: int, verdict: str, untested: list[str]
-) -> None:
+@pytest.mark.parametrize(("budget_s", "untested"), [(60, ["manager", "blip"]), (100, ["blip"])])
+async def test_nothing_passes_until_the_whole_list_has_run(assess, budget_s, untested):
     result = await assess(ScriptedLabs(lambda *_: Happening()), budget_s=budget_s)
-    assert (result.verdict, result.ended) == (verdict, "budget")
+    assert (result.verdict, result.ended) == ("unknown", "budget")
     assert [item.what for item in result.not_tested if "budget" in item.reason] == untested
 
 
-async def test_retries_and_the_combined_remedy_come_before_minor_failures(assess: Assess) -> None:
-    def script(drill: DrillSpec, spec: ClusterSpec) -> Happening:
-        if drill.name == "manager" and not spec.watchdog:
-            return Happening(two_writers_s=9.0) if len(labs.runs) > 2 else Happening(acked=0)
-        return lossy(drill, spec)
-
-    labs = ScriptedLabs(script)
-    await assess(labs)
-    assert [(drill.name, spec.sync, spec.watchdog) for drill, spec in labs.runs][:8] == [
-        ("partition", "off", False),
-        ("manager", "off", False),
-        ("manager", "off", False),
-        ("partition", "on", False),
-        ("manager", "off", True),
-        ("partition", "on", True),
-        ("manager", "on", True),
-        ("blip", "off", False),
-    ]
+async def test_a_cluster_that_does_not_start_is_not_tried_for_every_failure(assess):
+    labs = ScriptedLabs(lambda *_: RunEnd(1, {"error": {"kind": "cluster", "message": "db2 cannot log in"}}))
+    result = await assess(labs)
+    assert (result.verdict, len(labs.runs)) == ("unknown", 2)
+    assert result.not_tested[2].reason == "the cluster does not start"
 
 
 async def test_a_run_that_outlasts_the_budget_is_stopped(assess: Assess) -> None:
@@ -117,12 +92,8 @@ async def test_an_interrupted_assessment_stops_its_runs_and_keeps_its_findings(
     assert (result.verdict, result.ended, len(result.tested), labs.stopped) == (verdict, "interrupted", 2, 1)
 
 
-@pytest.mark.parametrize(
-    ("lost", "verdict", "finding"), [(0, "pass", ("suspected", 3, 0)), (4, "fail", ("confirmed", 3, 3))]
-)
-async def test_only_a_real_run_turns_a_suspect_into_a_failure(
-    assess: Assess, monkeypatch: pytest.MonkeyPatch, lost: int, verdict: str, finding: tuple[str, int, int]
-) -> None:
+@pytest.mark.parametrize(("lost", "finding"), [(0, ("suspected", 3, 0)), (4, ("confirmed", 3, 3))])
+async def test_a_real_run_turns_a_suspect_into_a_remaining_risk(assess, monkeypatch, lost, finding):
     async def propose(_spec: ClusterSpec, standard: list[FailureMode], *_: object) -> suspects.Proposals:
         lifted = {"acked_lost": 1000, "outage_s": 99}
         drill = replace(standard[0].drill, name="suspect", title="suspect", checks=lifted)
@@ -133,7 +104,8 @@ async def test_only_a_real_run_turns_a_suspect_into_a_failure(
     monkeypatch.setattr(suspects, "propose", propose)
     labs = ScriptedLabs(lambda drill, _spec: Happening(lost=lost * (drill.name == "suspect")))
     result = await assess(labs, simulate=True)
-    assert (result.verdict, result.simulated) == (verdict, SimulationEffort(900, 30.0))
+    assert (result.verdict, result.simulated) == ("pass", SimulationEffort(900, 30.0))
+    assert ("as a remaining risk, it lost committed writes" in answer(result)) is bool(lost)
     assert [(one.status, one.runs, one.failed) for one in result.findings] == [finding]
     assert [drill.name for drill, _ in labs.runs][:4] == ["partition", "manager", "blip", "suspect"]
 
@@ -162,12 +134,12 @@ async def test_an_assessment_is_complete_if_only_suspects_did_not_fit(
 
 
 @pytest.mark.parametrize(
-    ("sync", "rto_s", "outage_s", "verdict", "by_design", "headline"),
+    ("sync", "rto_s", "outage_s", "by_design", "headline"),
     [
-        ("strict", None, 55.0, "pass", True, "by design, writes stop"),
-        ("strict", 30, 55.0, "fail", True, "waited for a standby for longer than your RTO"),
-        ("strict", None, 200.0, "fail", False, "did not fail over"),
-        ("on", None, 55.0, "fail", False, "did not fail over"),
+        ("strict", None, 55.0, True, "by design, writes stop"),
+        ("strict", 30, 55.0, True, "by design, writes stop"),
+        ("strict", None, 200.0, False, "remaining risk, it did not fail over"),
+        ("on", None, 55.0, False, "remaining risk, it did not fail over"),
     ],
 )
 async def test_strict_mode_waits_by_design_while_the_primary_reaches_no_standby(
@@ -176,7 +148,6 @@ async def test_strict_mode_waits_by_design_while_the_primary_reaches_no_standby(
     sync: str,
     rto_s: float | None,
     outage_s: float,
-    verdict: str,
     by_design: bool,
     headline: str,
 ) -> None:
@@ -192,7 +163,7 @@ async def test_strict_mode_waits_by_design_while_the_primary_reaches_no_standby(
     spec = load_cluster("patroni", ["profile=fast", f"sync={sync}"])
     result = await assess(ScriptedLabs(script), simulate=True, spec=spec, rto_s=rto_s)
     [finding] = result.findings
-    assert (result.verdict, finding.by_design, result.warnings) == (verdict, by_design, ())
+    assert (result.verdict, finding.by_design, result.warnings) == ("pass", by_design, ())
     assert ("redundant network path" in finding.no_remedy) is (sync == "strict")
     assert headline in answer(result) and "data loss" not in answer(result)
 

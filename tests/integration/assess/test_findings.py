@@ -74,6 +74,7 @@ async def test_a_loss_by_design_stays_apart_from_others_and_the_remedies_are_ver
     assert {drill.name for drill, spec in labs.runs if spec.sync == "on" and spec.watchdog} == {
         "partition",
         "manager",
+        "blip",
     }
 
 
@@ -113,7 +114,7 @@ async def test_a_remedy_is_not_verified_by_a_run_that_is_worse_or_proves_nothing
     result = await assess(only("partition", Happening(lost=5), after))
     [finding] = result.findings
     assert (finding.remedy, result.recommendation) == (None, None)
-    assert reason in finding.no_remedy and "sync=strict" in finding.no_remedy
+    assert reason in finding.no_remedy and "With sync=" in finding.no_remedy
 
 
 @pytest.mark.parametrize(

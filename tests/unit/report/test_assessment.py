@@ -75,8 +75,8 @@ def test_the_answer_claims_only_what_real_runs_showed(assessment: Assessment, ex
 def test_the_text_follows_the_order_of_the_report() -> None:
     printed = text(failing_assessment())
     landmarks = [
-        "FAIL", "at most 30 s", "2,410 writes [FAIL]", "1. Data loss: confirmed", "by design",
-        "2. Split brain", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
+        "FAIL", "at most 30 s", "2,410 writes [FAIL]", "Recommended change", "1. Data loss: confirmed", "by design",
+        "2. Split brain", "3. Data loss: suspected", "Warnings", "Not tested",
         "Simulated 2,140 scenarios", "only proposes drills", "outlast report -v",
     ]  # fmt: skip
     places = [printed.index(landmark) for landmark in landmarks]
@@ -92,8 +92,9 @@ def summary_text(assessment: Assessment) -> str:
 def test_the_summary_has_each_confirmed_finding_the_diff_and_what_it_leaves_out() -> None:
     printed = summary_text(failing_assessment())
     landmarks = [
-        "FAIL", "2,410 writes [FAIL]", f"1. Data loss (by design): {LOSS.failure}. Fix: sync=on (verified).",
-        "2. Split brain", "Recommended change", SYNC_DIFF, COMMAND, "1 unconfirmed finding", "1 untested case",
+        "FAIL", "2,410 writes [FAIL]", "Recommended change", SYNC_DIFF, COMMAND,
+        f"1. Data loss (by design): {LOSS.failure}. Fix: sync=on (verified).",
+        "2. Split brain", "1 unconfirmed finding", "1 untested case",
         "outlast report its-name",
     ]  # fmt: skip
     places = [printed.index(landmark) for landmark in landmarks]

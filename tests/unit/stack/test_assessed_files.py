@@ -76,6 +76,30 @@ def test_a_fix_runs_the_files_that_git_apply_gives(source):
     assert facts_of(load_cluster(source))["digest"] == facts_of(tested)["digest"]
 
 
+def test_one_patch_holds_the_reviews_corrections_and_the_settings():
+    Path("patroni.yml").write_text(PATRONI + "  parameters:\n    fsync: off\n")
+    done = outlast_in_process("assess", "patroni.yml", "--review-only", "--json")
+    assert (
+        done.code == 1
+        and {"file": "patroni.yml", "line": 12}.items()
+        <= next(one for one in done.json["review"] if "fsync" in one["summary"]).items()
+    )
+    subject, settings = read("patroni.yml"), {"review": "corrected", "sync": "on"}
+    tested = with_fix(subject.spec, settings)
+    diff = "".join(change.diff for change in subject.changes(settings))
+    subprocess.run(["git", "apply", "--unidiff-zero"], input=diff, text=True, check=True)
+    assert (facts_of(load_cluster("patroni.yml"))["digest"], tested.sync) == (
+        facts_of(tested)["digest"],
+        "on",
+    )
+    assert "fsync" not in outlast_in_process("assess", "patroni.yml", "--review-only").out
+
+
+@pytest.mark.parametrize("words", [("patroni",), ("missing.yml",), ("patroni.yml", "--set", "sync=on")])
+def test_a_review_that_would_ignore_an_argument_is_refused(words):
+    assert outlast_in_process("assess", *words, "--review-only").code == 64
+
+
 def test_a_fix_that_no_diff_expresses_is_not_run():
     with pytest.raises(UnavailableError, match="cannot make this change"):
         with_fix(read("patroni.yml").spec, {"sync": "on", "dcs": 3})

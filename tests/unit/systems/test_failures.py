@@ -6,7 +6,9 @@ import pytest
 
 from outlast.clusters.unstarted import unstarted
 from outlast.config import ClusterSpec, load_cluster
-from outlast.config.loader import preset_names
+from outlast.config.loader import load_drill_to_run, preset_names
+from outlast.config.writing import written_drill
+from outlast.errors import ConfigError
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
@@ -65,7 +67,7 @@ def test_systems_without_postgresql_have_no_failures() -> None:
 def test_the_failures_that_lose_writes_come_first_and_write_to_every_node() -> None:
     first = list(failures("patroni", "sync=off").values())[:2]
 
-    assert [failure.drill.name for failure in first] == ["primary-partition", "manager-kill"]
+    assert [failure.drill.name for failure in first] == ["primary-partition", "manager-hang"]
     assert all(failure.drill.workload["append"].clients.pinned for failure in first)
 
 
@@ -73,7 +75,7 @@ def test_the_failures_that_lose_writes_come_first_and_write_to_every_node() -> N
 def test_patroni_stays_away_until_its_key_has_expired(ttl: int) -> None:
     listed = failures("patroni", "profile=fast", "sync=quorum", f"patroni.ttl={ttl}")
     (kill,) = failures("patroni", "sync=off", "profile=fast", f"patroni.ttl={ttl}")[
-        "manager-kill"
+        "manager-hang"
     ].drill.timeline
     orphaned, cut = listed["quorum-orphan"].drill.timeline
 
@@ -85,8 +87,8 @@ def test_patroni_stays_away_until_its_key_has_expired(ttl: int) -> None:
 def test_clients_that_stay_on_a_blocked_primary_are_watched_past_the_outage_limit() -> None:
     ttl_s, limit_s = 30, 45
 
-    assert failures("patroni")["manager-kill"].drill.duration_s > ttl_s + limit_s
-    assert failures("patroni", "watchdog=on")["manager-kill"].drill.duration_s < ttl_s + limit_s
+    assert failures("patroni")["manager-hang"].drill.duration_s > ttl_s + limit_s
+    assert failures("patroni", "watchdog=on")["manager-hang"].drill.duration_s < ttl_s + limit_s
 
 
 def test_a_weakness_is_tried_only_on_a_cluster_that_has_it() -> None:
@@ -129,3 +131,16 @@ def test_a_primary_that_patroni_may_not_rewind_is_not_awaited_for_long() -> None
         return failures("patroni", *settings)["primary-partition"].drill.recovery_s
 
     assert wait_s("patroni.postgresql.use_pg_rewind=false") < wait_s() / 2
+
+
+def test_a_stored_drill_keeps_its_clients_without_timeouts(tmp_path):
+    drill = failures("patroni-3dcs")["client-without-timeouts"].drill
+    (file := tmp_path / "drill.yaml").write_text(written_drill(drill, load_cluster("patroni-3dcs")))
+    assert load_drill_to_run(str(file)).workload["append"].timeouts["query"] is None
+
+
+def test_faults_are_timed_only_by_a_loop_that_outlast_can_see():
+    drill = failures("patroni")["primary-power-off"].drill
+    assert drill.worst_timing and not failures("streaming")["primary-power-off"].drill.worst_timing
+    with pytest.raises(ConfigError, match="worst_timing"):
+        plan_drill(drill, load_cluster("streaming"))

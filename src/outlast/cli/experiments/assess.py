@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 import click
+from click.core import ParameterSource
 
 from outlast._secrets import redacted_command
 from outlast.cli._differences import accept_option, warn_of_differences
+from outlast.cli.console import ERR, OUT
 from outlast.cli.experiments._assess_table import AssessProgress
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.failure import INTERRUPTED
@@ -25,18 +28,34 @@ from outlast.cli.options import (
     profile_option,
     seed_option,
 )
-from outlast.cli.output import asynchronous, warn
+from outlast.cli.output import asynchronous, print_json, warn
 from outlast.cli.results.assessments import show_assessment
 from outlast.clock import now_ns
 from outlast.config.importers.registry import IMPORTERS
+from outlast.config.loader import PRESETS
 from outlast.errors import ConfigError
 from outlast.experiments.assess._local_labs import local_labs
 from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Assessor, with_programs
 from outlast.experiments.assess.objectives import read_objectives
+from outlast.history._review import ReviewItem
+from outlast.history.documents import document_of
 from outlast.hosts.state import new_run_folder
-from outlast.plugins._stack.assessed import assumptions, read_assessed
+from outlast.plugins._stack.assessed import assumptions, read_assessed, review_of
 from outlast.plugins.postgres.importers.evidence import ImportOptions
+from outlast.report.assessment._review import print_review
 from outlast.report.html.write import check_page_file
+
+_NOT_FOR_A_REVIEW: Final = (
+    "html_file",
+    "junit_file",
+    "sets",
+    "profile",
+    "nodes",
+    "cluster",
+    "system",
+    "format_",
+    "translate",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +73,8 @@ class AssessOptions(RunOptions):
     executor: str = LOCAL
     jobs: int | None = None
     translate: bool = False
+    review_only: bool = False
+    skip: tuple[str, ...] = ()
 
 
 @click.command()
@@ -83,6 +104,17 @@ class AssessOptions(RunOptions):
         "--no-simulate",
         is_flag=True,
         help="Skip the simulation; test only the standard failures and known weaknesses.",
+    ),
+    click.option(
+        "--review-only",
+        is_flag=True,
+        help="Only review the files, and start no lab. Exits with 1 for an error.",
+    ),
+    click.option(
+        "--skip",
+        multiple=True,
+        hidden=True,
+        help="Leave out a failure, for benchmarks. That rules out a pass.",
     ),
     click.option(
         "--translate",
@@ -116,7 +148,7 @@ class AssessOptions(RunOptions):
 )
 @asynchronous
 async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
-    """Find the failures that break your configuration, reproduce them in a lab, and verify a fix.
+    """Review your configuration, test its failures in a lab, and verify one fix for all findings.
 
     Pass your configuration files (any format that ``outlast import`` reads), a cluster file, a preset or an attached
     cluster. All experiments run on local copies of the configuration. Press Ctrl-C to stop early and see the findings
@@ -130,6 +162,11 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         )
     objectives = read_objectives(options.rto, options.rpo)
     _check_outputs(sources, options)
+    review = review_of(sources)
+    if options.review_only:
+        return _show_review(review, sources, options)
+    if review:
+        print_review(ERR, review)
     stated = ImportOptions(options.system, options.nodes, options.cluster, options.overrides())
     subject = await read_assessed(
         sources,
@@ -148,6 +185,8 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         warnings=subject.warnings,
         changes=subject.changes,
         started_ns=started_ns,
+        review=review,
+        _skipped=options.skip,
     )
     progress, is_local = AssessProgress(), options.executor == LOCAL
     if is_local:
@@ -172,6 +211,31 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         brief=True,
     )
     return INTERRUPTED if assessment.ended == "interrupted" else code
+
+
+def _show_review(
+    review: tuple[ReviewItem, ...] | None, sources: tuple[str, ...], options: AssessOptions
+) -> int:
+    context = click.get_current_context()
+    for option in context.command.params:
+        is_given = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
+        if is_given and option.name in _NOT_FOR_A_REVIEW:
+            raise ConfigError(
+                "cannot be combined with --review-only", key=option.opts[0], hint="omit one of them"
+            )
+    if review is None:
+        for missing in (one for one in sources if not os.path.exists(one) and one not in PRESETS):  # noqa: PTH110
+            raise ConfigError("no such file or directory", file=missing)
+        raise ConfigError(
+            "the review needs the files of Patroni, repmgr or Pgpool-II",
+            file=sources[0],
+            hint="pass all files of the cluster, or their directory; render templates first",
+        )
+    if options.as_json:
+        print_json({"review": [document_of(one) for one in review]})
+    else:
+        print_review(OUT, review)
+    return int(any(one.severity == "error" for one in review))
 
 
 def _check_outputs(sources: tuple[str, ...], options: AssessOptions) -> None:

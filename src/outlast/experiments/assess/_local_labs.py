@@ -44,6 +44,7 @@ CORES: Final = {
 START_CORES: Final = 0.55
 """A lab also starts without a reservation if this much has been idle for WINDOW_S."""
 WINDOW_S: Final = 3.0
+SATURATED_CORES: Final = 0.2
 RESTART_S: Final = 4.0
 """The downtime of a crash or a switchover depends on CPU time. It gets a core to itself for this long."""
 RECOVERY_S: Final = 10.0
@@ -87,6 +88,7 @@ class LocalLabs:
         self._load = _capacity.LoadMeter(WINDOW_S)
         self._runs: dict[Path, _Started] = {}
         self._cpu_bound: set[str] = set()
+        self._has_started = False
 
     @property
     def places(self) -> int:
@@ -94,6 +96,8 @@ class LocalLabs:
         if self._jobs:
             return self._jobs
         phases, idle = list(map(_phase, self._runs)), self._cores - self._load.busy_cores()
+        if -math.inf < idle < SATURATED_CORES and len(phases) > self._cores:
+            return len(phases)  # the labs need more than is reserved for them
         for run, phase in zip(self._runs.values(), phases, strict=True):
             # A lab that starts now would be at its busiest when such a drill injects its fault.
             needs_core = phase is LabPhase.STARTING and not self._cpu_bound.isdisjoint(run.words)
@@ -118,7 +122,10 @@ class LocalLabs:
             end = await self._server.run(words, folder)
         finally:
             del self._runs[folder]
-        if words[0] == "drill" and end.disturbed:
+        self._has_started |= (
+            "error" not in end.document
+        )  # otherwise the cluster is at fault, and not the load
+        if words[0] == "drill" and end.disturbed and self._has_started:
             self._cores = min(self._cores, cores * BACK_OFF)
         return end
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 from outlast.clock import now_ns, seconds_between
+from outlast.experiments.assess._fix import rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess.cases import FailureCase, Trial, settings_text
 from outlast.experiments.assess.schedule import Estimates
@@ -32,13 +33,14 @@ def label_of(trial: Trial) -> str:
 
 
 def statuses(cases: Sequence[FailureCase], estimates: Estimates, labs: Executor) -> Iterator[TrialStatus]:
-    """Yield a row for each standard failure, and for each fix and suspect that has started."""
-    for case in cases:
-        for trial in (case.first, *(one for one in case._trials.values() if isinstance(one, Trial))):
-            # A narrow terminal cuts off the end, so the fix comes first.
-            label = (
-                f"  with {settings_text(trial.settings)}: " * bool(trial.settings) + trial.experiment.title
-            )
+    """Yield a row for each failure of the list, without and with the fix, and for each suspect that has started."""
+    fixed = [case for last in rounds_of(cases)[-1:] for case in last.cases.values()]
+    for case in (*cases, *fixed):
+        for trial in (
+            case.first,
+            *(one for one in case._trials.values() if isinstance(one, Trial) and case.suspicion),
+        ):
+            label = "With the fix: " * bool(trial.settings) + trial.experiment.title
             if trial.is_running:
                 phase = labs.phase(trial.file) if isinstance(labs, LocalLabs) else None
                 left_s = estimates.of(trial.experiment) - seconds_between(trial._started_ns, now_ns())

@@ -17,8 +17,11 @@ from outlast.config import ClusterSpec, load_cluster
 from outlast.config.writing import written
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
+from outlast.experiments.assess._cluster import described, on_free_ports
 from outlast.experiments.assess._drill_files import DrillFiles
+from outlast.experiments.assess._fix import cannot_start, obsolete, rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
+from outlast.experiments.assess._patch import CORRECTIONS, PatchWriter
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
     FailureCase,
@@ -29,9 +32,10 @@ from outlast.experiments.assess.cases import (
 )
 from outlast.experiments.assess.experiment import Experiment, experiment_of, under_remedy
 from outlast.experiments.assess.outcome import RunOutcome, outcome_of
-from outlast.experiments.assess.schedule import OVERHEAD_S, Estimates, _for_throughput, next_trial, wishes
+from outlast.experiments.assess.schedule import OVERHEAD_S, Estimates, next_trial, wishes
 from outlast.experiments.campaigns.executor import Executor
 from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._review import ReviewItem
 from outlast.history.assessment import (
     Assessment,
     ConfigChange,
@@ -41,7 +45,7 @@ from outlast.history.assessment import (
 )
 from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
-from outlast.systems.assessment import FailureMode
+from outlast.systems.assessment import _REVIEW_KEY, FailureMode
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
 
@@ -63,6 +67,7 @@ class AssessmentRequest:
         warnings: How the lab may differ from the user's cluster.
         changes: Returns how to apply settings to the user's own files.
         started_ns: When the budget began to run, monotonic.
+        review: That of the user's files, if it was made already.
     """
 
     spec: ClusterSpec
@@ -75,6 +80,8 @@ class AssessmentRequest:
     warnings: tuple[str, ...] = ()
     changes: Callable[[Mapping[str, object]], tuple[ConfigChange, ...]] = lambda _settings: ()
     started_ns: int = field(default_factory=now_ns)
+    review: tuple[ReviewItem, ...] | None = None
+    _skipped: tuple[str, ...] = ()
 
 
 async def with_programs(request: AssessmentRequest, progress: Callable[[str], None]) -> AssessmentRequest:
@@ -86,7 +93,7 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
         UnavailableError: A program is missing and may not be fetched.
     """
     before_ns = now_ns()
-    check_spec(spec := _on_free_ports(request.spec))
+    check_spec(spec := on_free_ports(request.spec))
     build_folders(spec)  # raises for a --bin that does not exist
     await provide_programs(spec, lab_folder("assess"), progress)
     return replace(request, started_ns=request.started_ns + now_ns() - before_ns)
@@ -102,12 +109,12 @@ class Assessor:
 
     def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
         self._request, self._progress = request, progress
-        self._spec = spec = _on_free_ports(request.spec)
+        self._spec = spec = system(request.spec.system)._unrepaired(on_free_ports(request.spec))
         self._started = timestamp()
         self._estimates = Estimates(OVERHEAD_S + system(spec.system)._extra_start_s)
         self._cases: list[FailureCase] = []
         self._refused: list[UntestedItem] = []
-        self._lacks_essential = False
+        self._lacks_failure = False
         unsimulated = (
             "the assessment ended before it" if request.simulate else "the simulation was turned off"
         )
@@ -115,7 +122,7 @@ class Assessor:
         self._activity = ""
         self._store = Path()
         self._files = DrillFiles(self._store)
-        self._changes: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
+        self._patches = PatchWriter(request.changes)
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
         check_spec(spec)
         for failure in system(spec.system).failures(spec):
@@ -129,6 +136,10 @@ class Assessor:
                 f"{spec.system} does not support assessments",
                 hint=f"try outlast chaos --system {spec.system}",
             )
+        self._review = (system(spec.system)._review(spec) or ()) if request.review is None else request.review
+        self._has_errors = any(one.severity == "error" for one in self._review)
+        if self._has_errors and isinstance(self._cases[0].trial_with(CORRECTIONS), Trial):
+            self._cases[0]._corrections = CORRECTIONS
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(
@@ -166,23 +177,27 @@ class Assessor:
         for folder in (store / "runs").glob("*/"):
             if not any(map(is_stored, folder.glob("*/"))):
                 shutil.rmtree(folder, ignore_errors=True)  # a run that was cut short
-        assessment = self._with_changes(self._assessment(ended))
+        assessment = self._patches.stored(self._assessment(ended))
         save_assessment(store, assessment)
         return assessment
 
     def _add(self, failure: FailureMode, suspicion: Suspicion | None = None) -> None:
         objectives = self._request.objectives
         try:
+            if failure.drill.name in self._request._skipped:
+                raise UnavailableError("it was skipped")
             experiment = experiment_of(failure, self._spec, objectives.rto_s)
         except (ConfigError, UnavailableError) as error:
             self._refused.append(UntestedItem(failure.drill.title or failure.drill.name, error.message))
-            self._lacks_essential |= suspicion is None and not failure.tolerated
+            self._lacks_failure |= suspicion is None
         else:
             self._cases.append(FailureCase(experiment, objectives, self._remedied, suspicion))
 
     def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
         if (texts := setting_texts(settings)) not in self._remedied_specs:
             own = system(self._spec.system)._remedied(self._spec, settings)
+            if own is None and _REVIEW_KEY in settings:
+                raise UnavailableError("only files that run as written are corrected")
             self._remedied_specs[texts] = own or load_cluster(self._store / "cluster.yaml", texts)
         return under_remedy(experiment, self._remedied_specs[texts], self._request.objectives.rto_s)
 
@@ -235,21 +250,21 @@ class Assessor:
     async def _run_trials(self, labs: Executor, simulations: Executor) -> None:
         """Keep every place busy. The simulation gets the first places that no required run needs."""
         running: dict[asyncio.Task[None], int] = {}  # how many places each task takes
+        tasks: dict[Trial, asyncio.Task[None]] = {}
         wants_simulation = self._request.simulate
         try:
             while self._left_s > 0:
                 while (free := (places := labs.places) - sum(running.values())) > 0:
                     trial = self._next(places)
-                    if wants_simulation and not any(
-                        wish.trial is trial and not wish.is_extra for wish in wishes(self._cases)
-                    ):
+                    if wants_simulation and self._has_time_to_simulate(trial):
                         wants_simulation = False
                         running[asyncio.create_task(self._simulate(_Share(simulations, free)))] = free
                     elif trial is None:
                         break
                     else:
                         trial.is_running, trial._started_ns = True, now_ns()
-                        running[asyncio.create_task(self._run_trial(trial, labs))] = 1
+                        tasks[trial] = asyncio.create_task(self._run_trial(trial, labs))
+                        running[tasks[trial]] = 1
                 if not running:
                     return
                 await self._checkpoint()
@@ -267,24 +282,31 @@ class Assessor:
                     return
                 for task in done:
                     running.pop(task, None)
-                    task.result()
+                    if not task.cancelled():
+                        task.result()
+                for overtaken in tasks.keys() & obsolete(self._cases):
+                    tasks.pop(overtaken).cancel()
         finally:
-            for task in running:
+            for task in (one for one in running if not one.cancelling()):
                 task.cancel()
             if running:
                 self._announce("stopping the runs in progress")
                 await _ended(set(running))
 
+    def _has_time_to_simulate(self, trial: Trial | None) -> bool:
+        """While a fix is open, any run may show that it needs another round."""
+        required = [wish.trial for wish in wishes(self._cases) if not wish.is_extra]
+        return (
+            trial not in required
+            and not (required and rounds_of(self._cases))
+            and not cannot_start(self._cases)
+        )
+
     def _next(self, places: int) -> Trial | None:
         first = self._cases[0].first
         if not first.outcomes and not first.is_running:
             return first  # the budget was accepted for it
-        trial = next_trial(self._cases, self._estimates, self._left_s, places)
-        return (
-            _for_throughput(trial, self._cases, self._estimates, self._left_s)
-            if trial and places > 1
-            else trial
-        )
+        return next_trial(self._cases, self._estimates, self._left_s, places)
 
     async def _run_trial(self, trial: Trial, labs: Executor) -> None:
         experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
@@ -325,16 +347,21 @@ class Assessor:
     async def _checkpoint(self) -> None:
         """Store the findings so far, in case the process is killed. This also leaves no diff to make at the end."""
         assessment = self._assessment("interrupted")
-        save_assessment(self._store, await asyncio.to_thread(self._with_changes, assessment))
+        save_assessment(self._store, await asyncio.to_thread(self._patches.completed, assessment))
 
     def _assessment(self, ended: result.Ended) -> Assessment:
         request, cases, spec = self._request, self._cases, self._spec
         differs = any(one.decisive for one in spec.differences) and not spec.accept_differences
+        verdict = result.verdict_of(
+            cases, is_partial=ended == "interrupted" or self._lacks_failure or differs
+        )
+        fixed = [case for last in rounds_of(cases)[-1:] for case in last.cases.values()]
+        recommendation = self._recommendation(fixed)
         return Assessment(
-            verdict=result.verdict_of(
-                cases, is_partial=ended == "interrupted" or self._lacks_essential or differs
-            ),
-            cluster=_described(spec),
+            verdict="fail" if self._has_errors else verdict,
+            review=self._review,
+            tested_with_fix=result.tested_of(fixed) if recommendation else (),
+            cluster=described(spec),
             store=str(self._store),
             replay=request.replay,
             simulated=self._proposals.effort,
@@ -348,7 +375,7 @@ class Assessor:
                 *system(spec.system).untested_failures(spec),
             ),
             warnings=(*request.warnings, *self._proposals.warnings, *result.rpo_caveat(cases)),
-            recommendation=result.recommendation_of(cases),
+            recommendation=recommendation,
             sources=request.sources,
             ended=ended,
             started=self._started,
@@ -357,19 +384,16 @@ class Assessor:
             differences_accepted=spec.accept_differences,
         )
 
-    def _with_changes(self, assessment: Assessment) -> Assessment:
-        """Return the assessment with each remedy as a change to the user's own files."""
-        known = self._changes
-
-        def with_changes(remedy: TriedRemedy | None) -> TriedRemedy | None:
-            if remedy is None:
-                return None
-            if (key := setting_texts(remedy.settings)) not in known:
-                known[key] = self._request.changes(remedy.settings)
-            return replace(remedy, changes=known[key])
-
-        findings = tuple(replace(one, remedy=with_changes(one.remedy)) for one in assessment.findings)
-        return replace(assessment, findings=findings, recommendation=with_changes(assessment.recommendation))
+    def _recommendation(self, fixed: Sequence[FailureCase]) -> TriedRemedy | None:
+        """A change is not verified while the review of the changed files still has an error."""
+        remedy = result.recommendation_of(self._cases)
+        if remedy is None or not remedy.verified:
+            return remedy
+        review = system(self._spec.system)._review(fixed[0].experiment.spec)
+        for error in (one for one in (self._review if review is None else review) if one.severity == "error"):
+            left = f"{remedy.result}, but an error remains in {error.file}: {error.summary.rstrip('.')}"
+            return replace(remedy, verified=False, result=f"{left}. {error.correction}")
+        return remedy
 
 
 @dataclass(frozen=True, slots=True)
@@ -402,27 +426,3 @@ async def _ended(tasks: set[asyncio.Task[None]]) -> None:
     except asyncio.CancelledError:
         await asyncio.wait(tasks)
         raise
-
-
-def _on_free_ports(spec: ClusterSpec) -> ClusterSpec:
-    """Return the cluster without its pinned ports, which labs that run side by side cannot share."""
-    return replace(
-        spec,
-        nodes=tuple(replace(node, port=None) for node in spec.nodes),
-        dcs=tuple(replace(member, port=None) for member in spec.dcs),
-        services=tuple(replace(service, port=None) for service in spec.services),
-        ports={},
-        ports_if_free=(),
-    )
-
-
-def _described(spec: ClusterSpec) -> str:
-    versions = system(spec.system).installed_versions(spec)
-    programs = ", ".join(f"{name} {version}" for name, version in versions.items())
-    parts = [
-        f"{spec.system} ({programs})" if programs else spec.system,
-        f"{len(spec.nodes)} node{'s' * (len(spec.nodes) != 1)}",
-        f"sync={spec.sync}",
-        *(["watchdog"] if spec.watchdog else []),
-    ]
-    return f"{spec.name}: {', '.join(parts)}"

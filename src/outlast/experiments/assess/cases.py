@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess.experiment import Experiment
@@ -16,11 +17,16 @@ from outlast.history.assessment import FindingKind, RecoveryObjectives, Timeline
 from outlast.systems.assessment import ObservedSymptom, Remedy
 from outlast.systems.registry import system
 
+if TYPE_CHECKING:
+    from outlast.experiments.assess._fix import FixRound
+
 Settings = Mapping[str, object]
 
 SEVERITY: Final = {kind: place for place, kind in enumerate(FindingKind)}
 ATTEMPTS_MAX: Final = 2
 """How often a drill is started while its runs prove nothing."""
+_LUCK_MAX: Final = 0.1
+"""The highest chance that a finding which comes and goes stays away from all runs with a fix that does not help."""
 
 
 def setting_texts(settings: Settings) -> tuple[str, ...]:
@@ -94,6 +100,14 @@ class Attempt:
     outcome: RunOutcome | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class _WholeFix:
+    """The recommended change, and the parts of it that are meant for one failure's findings."""
+
+    change: Remedy
+    parts: Mapping[FindingKind, Remedy]
+
+
 class FailureCase:
     """A failure, its trial on the user's cluster (``first``) and its trials with remedies.
 
@@ -115,10 +129,14 @@ class FailureCase:
         self._remedied = remedied
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
+        self._fix: _WholeFix | None = None
+        # The first case of a list keeps these two for all of them.
+        self._corrections: Settings = {}
+        self._rounds: dict[tuple[str, ...], FixRound] = {}
 
     @property
     def is_essential(self) -> bool:
-        """Whether no assessment can pass without it."""
+        """Whether it is on the fixed list, and the cluster is not expected to simply ride it out."""
         return self.suspicion is None and not self.experiment.failure.tolerated
 
     def trial_with(self, settings: Settings) -> Trial | str:
@@ -145,6 +163,15 @@ class FailureCase:
         return outcome.is_plain_loss and is_within_rpo(
             self.objectives, outcome.acked_lost or 0, outcome.lost_window_s
         )
+
+    def _lost_recovery(self, changed: Experiment) -> str:
+        """Return how a change makes this failure wait for an operator, or ""."""
+        reason = changed.failure.needs_manual_recovery
+        if not reason or not changed.failure.needs_failover or self.experiment.failure.needs_manual_recovery:
+            return ""
+        symptom = ObservedSymptom(kind=FindingKind.SLOW_RECOVERY, drill=changed.drill)
+        advice = system(changed.spec.system).advice(changed.spec, symptom)
+        return f"This change ends automatic recovery: {reason}. {advice}".rstrip(". ")
 
     def findings(self) -> list[Confirmed]:
         """Return what real runs of it showed on the user's cluster."""
@@ -175,11 +202,25 @@ class Confirmed:
 
     @property
     def is_accepted(self) -> bool:
-        """Whether it is a loss within the RPO in every run, or an intended wait that no stated RTO forbids."""
+        """Whether it is a remaining risk, a loss within the RPO, or an intended wait that no stated RTO forbids."""
+        if self._is_risk:
+            return True
         if self.intended_wait:
             rto_s = self.case.objectives.rto_s
             return rto_s is None or self.size(self.worst) <= rto_s
         return self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst)
+
+    @property
+    def _is_risk(self) -> bool:
+        """Whether it is outside the fixed list, or is downtime from a known weakness that no setting prevents."""
+        if self.case.suspicion is not None:
+            return True
+        is_downtime = self.kind is FindingKind.SLOW_RECOVERY and not self.intended_wait
+        experiment = self.case.experiment
+        is_overlap = len(experiment.drill.timeline) > 1 and not self.worst.found[self.kind].rules
+        return (
+            experiment.failure.origin == "weakness" and is_downtime and (is_overlap or not self.candidates())
+        )
 
     @property
     def by_design(self) -> bool:
@@ -214,7 +255,15 @@ class Confirmed:
         return () if self.intended_wait else self.case.remedies_for(self.symptom)
 
     def remedy(self) -> tuple[Remedy, Attempt] | None:
-        """Return the smallest remedy that has not failed, or None."""
+        """Return its part of the recommended change, or else its smallest remedy. None if that has failed."""
+        if (fix := self.case._fix) and not self.is_accepted:
+            attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
+            if attempt.proof is Proof.FAILED or (own is None and attempt.proof is Proof.OPEN):
+                return None
+            own = own or fix.change
+            return Remedy(
+                {key: fix.change.settings.get(key, value) for key, value in own.settings.items()}, own.cost
+            ), attempt
         for candidate in self.candidates():
             attempt = self.attempt(candidate.settings)
             if attempt.proof is not Proof.FAILED:
@@ -227,24 +276,33 @@ class Confirmed:
         if isinstance(trial, str):
             return Attempt(Proof.FAILED, f"it cannot be run here: {trial}")
         for outcome in trial.outcomes:
-            if objection := self._objection(outcome):
+            if objection := self.case._lost_recovery(trial.experiment) or self._objection(outcome):
                 return Attempt(Proof.FAILED, objection, trial, outcome)
         doubts = [self._doubt(outcome, trial.experiment) for outcome in trial.outcomes]
-        if "" in doubts:
+        clean, needed = doubts.count(""), self._clean_runs_needed
+        if 0 < clean < needed and not trial.is_hopeless:
+            result = f"it shows only sometimes, so {needed} clean runs are needed; there were {clean}"
+            return Attempt(Proof.OPEN, result, trial)
+        if clean >= needed:
             outcome = trial.outcomes[doubts.index("")]
             return Attempt(Proof.VERIFIED, self._success(outcome, trial.experiment), trial, outcome)
         if not doubts:
             return Attempt(Proof.OPEN, "not run: the assessment ended first", trial)
         proof = Proof.FAILED if trial.is_hopeless or len(doubts) >= ATTEMPTS_MAX else Proof.OPEN
-        return Attempt(proof, f"the run was inconclusive: {doubts[-1]}", trial)
+        return Attempt(proof, f"the run was inconclusive: {[*filter(None, doubts)][-1]}", trial)
+
+    @property
+    def _clean_runs_needed(self) -> int:
+        first = self.case.first
+        absent = 1 - len(first.showing(self.kind)) / max(1, len(first.judging(self.kind)))
+        return math.ceil(math.log(_LUCK_MAX, absent)) if 0 < absent < 1 else 1
 
     def _objection(self, outcome: RunOutcome) -> str:
         """Return how a run with a remedy refutes it, or ""."""
         for kind, sighting in outcome.found.items():
-            is_new = not self.case.first.showing(kind) and not (
-                kind is FindingKind.LOST_WRITES and self.case.accepts(outcome)
-            )
-            if kind is self.kind or (is_new and (kind in DATA_KINDS or SEVERITY[kind] < SEVERITY[self.kind])):
+            if kind is FindingKind.LOST_WRITES and self.case.accepts(outcome) and not self.is_accepted:
+                continue
+            if kind is self.kind or not self.case.first.showing(kind):
                 return sighting.summary
         limit_s = self.case.experiment.outage_limit_s
         if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:
@@ -295,7 +353,7 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
         rank = (not is_verified, not is_started, -finding.size(finding.worst))
         is_loss = finding.kind is FindingKind.LOST_WRITES
         causes = frozenset(finding.worst.found[finding.kind].rules if is_loss else ())
-        key = (finding.kind, finding.is_accepted, finding.by_design, causes, cure)
+        key = (finding.kind, finding.is_accepted, finding._is_risk, finding.by_design, causes, cure)
         groups.setdefault(key, []).append((rank, finding))
     members = [[finding for _, finding in sorted(group, key=lambda one: one[0])] for group in groups.values()]
     return sorted(members, key=lambda group: (group[0].is_accepted, SEVERITY[group[0].kind]))

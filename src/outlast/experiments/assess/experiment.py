@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -15,6 +16,7 @@ from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 _CPU_BOUND: Final = ("process_kill", "switchover")
+_STRETCH_MAX: Final = 4.0
 REJOIN_S: Final = 6.0
 """The usual time from the last heal until a drill has shown recovery."""
 
@@ -72,6 +74,8 @@ class Experiment:
 def experiment_of(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     """Return a failure's experiment. Raises ConfigError or UnavailableError if it cannot be run."""
     model_s = _model_s(failure.drill, spec)
+    if failure.outlasts_limit and rto_s is not None and rto_s > model_s:
+        failure = replace(failure, drill=_stretched(failure.drill, min(rto_s / model_s, _STRETCH_MAX)))
     # A stated RTO also holds where the cluster waits for a repair by design.
     is_held = _measures_rto(failure) or (rto_s is not None and failure.origin != "simulation")
     return _limited(failure, spec, model_s, rto_s or model_s, is_held=is_held)
@@ -80,15 +84,23 @@ def experiment_of(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) 
 def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     """Return the same experiment on a cluster with other settings. Raises ConfigError or UnavailableError.
 
-    Its outage limit is never below the model's, so that a tight RTO cannot make a run invalid that was to show
-    something else. The RTO is compared with the measured outage instead.
+    If the changed cluster lists the failure too, this is exactly what an assessment of that cluster would run.
     """
-    model_s = _model_s(first.drill, spec)
-    failure = _retimed(first, spec, model_s)
-    return _limited(failure, spec, model_s, max(rto_s or 0.0, model_s), is_held=_measures_rto(failure))
+    twins = (one for one in _failures_of(spec) if one.drill.name == first.drill.name)
+    return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s)
 
 
-def _retimed(first: Experiment, spec: ClusterSpec, model_s: float) -> FailureMode:
+_last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
+
+
+def _failures_of(spec: ClusterSpec) -> Sequence[FailureMode]:
+    """Return a cluster's failures. The last answer is kept, because listing them is slow."""
+    if not _last_listed or _last_listed[0][0] is not spec:
+        _last_listed[:] = [(spec, system(spec.system).failures(spec))]
+    return _last_listed[0][1]
+
+
+def _retimed(first: Experiment, spec: ClusterSpec) -> FailureMode:
     """Return the failure with times that suit the new timeouts.
 
     A fault that outlasted the old timeout may end before a longer one, and the drill would pass without having tested
@@ -97,10 +109,7 @@ def _retimed(first: Experiment, spec: ClusterSpec, model_s: float) -> FailureMod
     failure = first.failure
     if failure.tolerated:
         return failure
-    for twin in system(spec.system).failures(spec):
-        if twin.drill.name == failure.drill.name and steps(twin.drill) == steps(failure.drill):
-            return twin
-    return replace(failure, drill=_stretched(failure.drill, model_s / first.model_s))
+    return replace(failure, drill=_stretched(failure.drill, _model_s(first.drill, spec) / first.model_s))
 
 
 def steps(drill: DrillSpec) -> list[tuple[object, ...]]:

@@ -51,6 +51,7 @@ class RunOutcome:
         open_kinds: The kinds that it neither shows nor rules out.
         gap: Why a check has no verdict; "" if all have one.
         is_refused: Whether another attempt would be refused as well.
+        is_cluster_error: Whether it ended without a report because of the cluster, as when that does not start.
         has_other_failure: Whether a check failed that belongs to no kind of finding.
         is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
         by_design: Whether the configuration allows that loss.
@@ -63,6 +64,7 @@ class RunOutcome:
     open_kinds: frozenset[FindingKind] = frozenset(FindingKind)
     gap: str = ""
     is_refused: bool = False
+    is_cluster_error: bool = False
     has_other_failure: bool = False
     acked: int | None = None
     acked_lost: int | None = None
@@ -86,7 +88,12 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     report = end.document
     if "error" in report:
         reason = report["error"]["message"].partition("\n")[0]
-        return RunOutcome(seed=seed, gap=reason, is_refused=end.code == REFUSED)
+        return RunOutcome(
+            seed=seed,
+            gap=reason,
+            is_refused=end.code == REFUSED,
+            is_cluster_error=report["error"].get("kind") == "cluster",
+        )
     # The assessment weighs the lab's differences once, in its own verdict.
     checks = [check for check in report["checks"] if check["name"] != DIFFERENCES_CHECK]
     undecided = [check for check in checks if check["verdict"] in ("invalid", "unknown")]

@@ -7,19 +7,20 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Literal
 
+from outlast.experiments.assess._fix import cannot_start, failing, listed
+from outlast.experiments.assess._recommendation import advice_for, does_no_harm, public, recommended
 from outlast.experiments.assess.cases import (
     SEVERITY,
     Confirmed,
     FailureCase,
     Proof,
     Trial,
-    combination,
     grouped,
     settings_text,
 )
 from outlast.experiments.assess.outcome import RunOutcome
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
-from outlast.systems.registry import system
+from outlast.systems.assessment import _REVIEW_KEY
 
 Ended = Literal["complete", "budget", "interrupted"]
 
@@ -34,18 +35,19 @@ _SUSPECTED: Final = {
 
 
 def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pass", "fail", "unknown"]:
-    """Return the verdict. is_partial: an essential failure, or a decisive part of the user's files, was not tested."""
+    """Return the verdict. is_partial: a failure of the list, or a decisive part of the user's files, was not tested."""
     if any(not finding.is_accepted for case in cases for finding in case.findings()):
         return "fail"
-    essential = [case.first for case in cases if case.is_essential]
-    is_unexplained = any(outcome.has_other_failure for case in cases for outcome in case.first.outcomes)
-    is_covered = bool(essential) and all(trial.is_complete for trial in essential)
+    trials = [case.first for case in listed(cases)]
+    is_unexplained = any(outcome.has_other_failure for trial in trials for outcome in trial.outcomes)
+    is_covered = bool(trials) and all(trial.is_complete for trial in trials)
     return "pass" if is_covered and not is_partial and not is_unexplained else "unknown"
 
 
 def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFinding, ...]:
     """Return the confirmed findings, the most severe first, and then one suspect of each kind that is not confirmed."""
-    confirmed = [_confirmed(group) for group in grouped(cases)]
+    is_harmless = does_no_harm(cases)
+    confirmed = [_confirmed(group, is_harmless=is_harmless) for group in grouped(cases)]
     known = {finding.kind for finding in confirmed if not finding.accepted}
     suspects: dict[FindingKind, list[FailureCase]] = {}
     for case in cases:
@@ -61,10 +63,10 @@ def _replay(trial: Trial | None, seed: int) -> str:
     return shlex.join(["outlast", "drill", trial.file, "--seed", str(seed)]) if trial and trial.file else ""
 
 
-def _confirmed(group: Sequence[Confirmed]) -> AssessedFinding:
+def _confirmed(group: Sequence[Confirmed], *, is_harmless: bool) -> AssessedFinding:
     lead = group[0]
     trial, worst = lead.case.first, lead.worst
-    sighting, remedy = worst.found[lead.kind], _remedy(group)
+    sighting, remedy = worst.found[lead.kind], _remedy(lead, is_harmless=is_harmless)
     if reason := lead.intended_wait:
         rto_s = lead.case.objectives.rto_s
         objective = "" if rto_s is None else f"; your RTO is {rto_s:g} s"
@@ -84,6 +86,7 @@ def _confirmed(group: Sequence[Confirmed]) -> AssessedFinding:
         two_writers_s=worst.two_writers_s,
         outage_s=worst.outage_s,
         accepted=lead.is_accepted,
+        remaining_risk=lead._is_risk,
         by_design=lead.by_design,
         cause=sighting.cause,
         timeline=sighting.timeline,
@@ -94,17 +97,17 @@ def _confirmed(group: Sequence[Confirmed]) -> AssessedFinding:
     )
 
 
-def _remedy(group: Sequence[Confirmed]) -> TriedRemedy | None:
-    if (chosen := group[0].remedy()) is None:
+def _remedy(finding: Confirmed, *, is_harmless: bool) -> TriedRemedy | None:
+    if (chosen := finding.remedy()) is None:
         return None
     remedy, attempt = chosen
-    outcome, is_verified = attempt.outcome, attempt.proof is Proof.VERIFIED
-    result = attempt.result
-    if is_verified and len(group) > 1:
-        verified = sum(member.attempt(remedy.settings).proof is Proof.VERIFIED for member in group)
-        result += f". Verified with {verified} of these {len(group)} failures"
+    outcome, result, is_gone = attempt.outcome, attempt.result, attempt.proof is Proof.VERIFIED
+    is_verified = is_gone and is_harmless and not finding.is_accepted
+    if is_gone and not is_verified:
+        result = f"It helps with this failure ({result}), but the other failures have not confirmed that it is safe"
     return TriedRemedy(
-        settings=dict(remedy.settings),
+        settings=public(remedy.settings),
+        corrects_review=_REVIEW_KEY in remedy.settings,
         cost=remedy.cost,
         verified=is_verified,
         result=result,
@@ -116,15 +119,14 @@ def _remedy(group: Sequence[Confirmed]) -> TriedRemedy | None:
 
 
 def _no_remedy(finding: Confirmed) -> str:
-    spec = finding.case.experiment.spec
+    fix = finding.case._fix
+    is_in_fix = fix is not None and finding.kind in fix.parts
     tried = [
-        f"With {settings_text(remedy.settings)}: {finding.attempt(remedy.settings).result}."
-        for remedy in finding.candidates()
+        f"With {settings_text(public(remedy.settings))}: {attempt.result}."
+        for remedy in ([fix.change] if fix and is_in_fix else finding.candidates())
+        if (attempt := finding.attempt(remedy.settings)).proof is Proof.FAILED
     ]
-    advice = system(spec.system).advice(spec, finding.symptom)
-    if not tried:
-        return advice or finding.worst.found[finding.kind].advice or "No known setting prevents this."
-    return " ".join(filter(None, [*tried, advice]))
+    return " ".join(filter(None, [*tried, advice_for(finding)])) or "No known setting prevents this."
 
 
 def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> AssessedFinding:
@@ -146,28 +148,8 @@ def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> As
 
 
 def recommendation_of(cases: Sequence[FailureCase]) -> TriedRemedy | None:
-    """Return the verified remedies as one change. It is verified if it removed each of their findings in a real run."""
-    if (combined := combination(grouped(cases))) is None:
-        return None
-    remedy, findings = combined
-    attempts = [(finding, finding.attempt(remedy.settings)) for finding in findings]
-    proofs = [attempt.proof for _, attempt in attempts]
-    if Proof.FAILED in proofs:
-        finding, attempt = attempts[proofs.index(Proof.FAILED)]
-        result = f"The combined changes were not enough ({finding.case.experiment.title}): {attempt.result}"
-    elif Proof.OPEN in proofs:
-        result = "Each change was verified separately. The assessment ended before they were tested together"
-    else:
-        result = "With all of these changes applied, none of the findings that they address occurred again"
-    outcomes = [attempt.outcome for _, attempt in attempts if attempt.outcome]
-    return TriedRemedy(
-        settings=remedy.settings,
-        cost=remedy.cost,
-        verified=set(proofs) == {Proof.VERIFIED},
-        result=result,
-        acked_lost=max((run.acked_lost for run in outcomes if run.acked_lost is not None), default=None),
-        outage_s=max((run.outage_s for run in outcomes if run.outage_s is not None), default=None),
-    )
+    """Return one change for all findings. It is verified if the whole list passed with it."""
+    return recommended(cases)
 
 
 def tested_of(cases: Sequence[FailureCase]) -> tuple[TestedFailure, ...]:
@@ -199,13 +181,18 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         meets_rto=None,
         replay=_replay(trial, worst.seed),
         store=worst.store,
+        fails_with=tuple(one.kind for one in failing([case])),
     )
     rto_s = case.objectives.rto_s
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
         return replace(row, note=f"downtime was not checked: {runs[-1].gap}")
     if case.suspicion is not None:
-        return replace(row, note="the outage depends on how long the faults lasted")
+        note = "overlapping faults from the simulation do not decide the verdict, and their length sets the outage"
+        return replace(row, meets_rpo=row.meets_rpo or None, note=note)
+    if any(one._is_risk for one in case.findings()):
+        return replace(row, note="a remaining risk, which does not decide the verdict")
     is_late = rto_s is not None and outage_s is not None and outage_s > rto_s
+    is_late = is_late or FindingKind.SLOW_RECOVERY in row.fails_with
     if (
         worst.found.keys() & {FindingKind.NO_FAILOVER, FindingKind.TWO_WRITERS}
         and not worst.recovered_unaided
@@ -220,6 +207,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
     """Yield the failures that no real run has judged."""
     no_time = "the assessment was interrupted" if ended == "interrupted" else "the time budget ran out"
+    no_time = "the cluster does not start" if cannot_start(listed(cases)) else no_time
     unconfirmed = 0
     for case in cases:
         outcomes = case.first.outcomes
@@ -239,7 +227,7 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield a warning if an RPO has accepted a loss, because a drill's load is far lighter than production's."""
     losses = [one for case in cases for one in case.findings() if one.kind is FindingKind.LOST_WRITES]
-    accepted = [loss for loss in losses if loss.is_accepted]
+    accepted = [loss for loss in losses if loss.is_accepted and not loss._is_risk]
     rates = [load.rate_per_s for one in accepted for load in one.case.experiment.drill.workloads()]
     if rate := max(filter(None, rates), default=None):
         yield (

@@ -7,13 +7,12 @@ from dataclasses import dataclass
 from statistics import fmean
 from typing import Final
 
+from outlast.experiments.assess._fix import FixRound, cannot_start, failing, listed, rounds_of
 from outlast.experiments.assess.cases import (
     Confirmed,
     FailureCase,
     Proof,
-    Settings,
     Trial,
-    combination,
     grouped,
 )
 from outlast.experiments.assess.experiment import Experiment
@@ -54,32 +53,22 @@ def next_trial(
     cases: Sequence[FailureCase], estimates: Estimates, left_s: float, places: int
 ) -> Trial | None:
     """Return the trial to run now; None if none is wanted that fits into left_s."""
-
-    def fitting(wishes: Iterable[Wish]) -> Iterator[Trial]:
-        trials = (wish.trial for wish in wishes if not wish.trial.is_running)
-        return (trial for trial in trials if estimates.of(trial.experiment) <= left_s)
-
-    trial = next(fitting(wishes(cases)), None)
-    urgent = list(dict.fromkeys(fitting(_remedies(_severe(grouped(cases))))))
-    if trial is None or not urgent:
-        return trial
-    # Severe findings keep the time for two candidates each, one after the other.
-    needs_s = [estimates.of(remedy.experiment) for remedy in urgent]
-    reserve_s = 2 * max(*needs_s, sum(needs_s) / places)
-    return urgent[0] if left_s - estimates.of(trial.experiment) < reserve_s else trial
+    trials = (wish.trial for wish in wishes(cases) if not wish.trial.is_running)
+    trial = next((one for one in trials if estimates.of(one.experiment) <= left_s), None)
+    return _for_throughput(trial, cases, estimates, left_s) if trial and places > 1 else trial
 
 
 def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estimates, left_s: float) -> Trial:
-    """Reorder the standard failures while none has a finding, and all would fit even one after another.
+    """Reorder the standard failures while none has a finding, and all would easily fit two at a time.
 
     The longest come first, so that no long wait is left for the end. Those that need a free core run at either end,
     when the machine has one anyway. They are short, so that also gives an early result.
     """
-    standard = [case.first for case in cases if case.suspicion is None]
+    standard = [case.first for case in listed(cases)]
     queued = [one for one in standard if not one.outcomes and not one.is_running]
-    if not any(one is trial for one in queued) or grouped(cases):
+    if not any(one is trial for one in queued) or failing(cases):
         return trial
-    if sum(estimates.of(one.experiment) for one in queued) > left_s:
+    if sum(estimates.of(one.experiment) for one in queued) > 1.5 * left_s:
         return trial
     if len(queued) == len(standard) - 1:
         return next((one for one in queued if one.experiment._is_cpu_bound), trial)
@@ -88,36 +77,46 @@ def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estim
 
 def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     """Yield every run that is wanted now, the most valuable first. It may be running, and may come more than once."""
+    before, rounds = listed(cases), rounds_of(cases)
+    yield from (required := list(_unjudged(before)))
+    if any(not wish.trial.is_running for wish in required):
+        return
+    yield from (verifying := list(_verification(before, rounds[-1])) if rounds else [])
+    if (rounds and (required or verifying)) or cannot_start(before):
+        return  # a further finding needs the machine for another round
     groups = grouped(cases)
     confirmed = {group[0].kind for group in groups if not group[0].is_accepted}
-    essential = [case for case in cases if case.is_essential]
-    minor = [case for case in cases if not case.is_essential and case.suspicion is None]
     suspects = [case for case in cases if case.suspicion is not None]
     # One more way to lose writes matters little on a cluster that is known to lose them.
     novel = [case for case in suspects if case.first.suspected not in confirmed]
-
-    yield from _untried(essential)
-    yield from _retries(case for case in essential if not case.findings())
-    yield from (remedies := list(_remedies(group for group in groups if not group[0].is_accepted)))
-    if not remedies:  # each that is still open would change the combination
-        yield from _combined(groups)
-    yield from _extra(_untried(case for case in novel if case.first.suspected in SEVERE))
-    yield from _untried(minor)
-    yield from _retries([*essential, *minor])
-    yield from _extra(_untried(novel))
+    yield from _repeats(group[0].case.first for group in _severe(groups))
+    yield from _extra(_untried(sorted(novel, key=lambda case: case.first.suspected not in SEVERE)))
     yield from _extra(_retries(novel))
-    yield from _remedies(groups)
-    yield from _combined(groups)
+    yield from _extra(_remedies(group for group in groups if group[0].is_accepted))
     yield from _repeats(case.first for case in novel if case.first.suspected in SEVERE)
     yield from _extra(_untried(suspects))
-    chosen = ((finding, finding.remedy()) for group in groups for finding in group)
-    yield from _open_attempts((finding, one[0].settings) for finding, one in chosen if one)
-    yield from _repeats(group[0].case.first for group in groups if group[0].kind in SEVERE)
-    for lead in (group[0] for group in groups):
-        # A finding that comes and goes may have stayed away from its remedy's run by chance.
-        first, one = lead.case.first, lead.remedy()
-        if one and one[1].trial and len(first.showing(lead.kind)) < len(first.judging(lead.kind)):
-            yield from _repeats([one[1].trial])
+
+
+def _unjudged(cases: Sequence[FailureCase]) -> Iterator[Wish]:
+    if not cannot_start(cases):
+        yield from _untried(cases)
+        yield from _retries(case for case in cases if not failing([case]))
+
+
+def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wish]:
+    """Yield the whole list with the change. What is new or has failed comes first, since it may need another round."""
+    last.begin(before)
+    survived = {case.experiment.drill.name: case.experiment.title for case in before if not case.findings()}
+    after = sorted(
+        last.cases.values(),
+        key=lambda case: (
+            survived.get(case.experiment.drill.name) == case.experiment.title,
+            -case.experiment.load_s,
+        ),
+    )
+    yield from _unjudged(after)
+    attempts = (one.attempt(last.remedy.settings) for one in failing(before) if not cannot_start(after))
+    yield from (Wish(one.trial) for one in attempts if one.proof is Proof.OPEN and one.trial)
 
 
 def _severe(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Sequence[Confirmed]]:
@@ -126,11 +125,6 @@ def _severe(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Sequence[Confirme
 
 def _extra(wanted: Iterable[Wish]) -> Iterator[Wish]:
     return (Wish(wish.trial, is_extra=True) for wish in wanted)
-
-
-def _combined(groups: Sequence[Sequence[Confirmed]]) -> Iterator[Wish]:
-    if combined := combination(groups):
-        yield from _open_attempts((finding, combined[0].settings) for finding in combined[1])
 
 
 def _untried(cases: Iterable[FailureCase]) -> Iterator[Wish]:
@@ -147,11 +141,6 @@ def _remedies(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Wish]:
         chosen = group[0].remedy()
         if chosen and chosen[1].proof is Proof.OPEN and chosen[1].trial:
             yield Wish(chosen[1].trial)
-
-
-def _open_attempts(pairs: Iterable[tuple[Confirmed, Settings]]) -> Iterator[Wish]:
-    attempts = (finding.attempt(settings) for finding, settings in pairs)
-    return (Wish(one.trial, is_extra=True) for one in attempts if one.proof is Proof.OPEN and one.trial)
 
 
 def _repeats(trials: Iterable[Trial]) -> Iterator[Wish]:

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from outlast.config.document import Document, Place
 from outlast.config.loader import PRESETS, _clusters
 from outlast.config.overrides import parse_override
 from outlast.history._lab_differences import described
-from outlast.history.assessment import ConfigChange
+from outlast.history._review import ReviewItem
 from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins._stack.loose import holds_own_files
 from outlast.plugins._stack.reader import read_stack
+from outlast.plugins._stack.review import review_files
 from outlast.plugins._stack.section import SETTABLE, SYSTEM, facts_of
-from outlast.plugins._stack.translation import translation_of
+from outlast.plugins._stack.translation import changes_of
 from outlast.plugins.postgres.assessed.arguments import attached_by, is_described
 from outlast.plugins.postgres.assessed.subject import AssessedCluster, read_subject
 from outlast.plugins.postgres.importers.evidence import ImportOptions
@@ -55,6 +57,12 @@ async def read_assessed(
     return replace(subject, warnings=(*warnings, *subject.warnings))
 
 
+def review_of(sources: Sequence[str]) -> tuple[ReviewItem, ...] | None:
+    """Return the review of the programs' own files, or None for any other source. Raises ConfigError."""
+    is_own = (len(sources) == 1 and has_hosts(sources[0])) or _are_own_files(sources)
+    return review_files(sources) if is_own else None
+
+
 def assumptions(spec: ClusterSpec) -> list[str]:
     """Return where clients connect and what the lab supplies, if the files run as written."""
     if spec.system != SYSTEM:
@@ -92,8 +100,4 @@ def _translation_reason(sources: Sequence[str], options: ImportOptions, format_:
 
 
 def _as_written(spec: ClusterSpec, sources: Sequence[str]) -> AssessedCluster:
-    def changes(settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-        translation = translation_of(spec)
-        return translation.changes(settings) if translation else ()
-
-    return AssessedCluster(spec, (), tuple(sources), changes)
+    return AssessedCluster(spec, (), tuple(sources), partial(changes_of, spec))

@@ -30,6 +30,7 @@ class StackFailures(FailureCatalog):
         )
         if self._has_patroni and mode.is_quorum:
             mode = replace(mode, is_strict=is_on(dynamic.get("synchronous_mode_strict")))
+        self.loop_s = self._loop_s * self._has_patroni
         super().__init__(spec, mode)
 
     def tolerated_s(self) -> float:
@@ -61,19 +62,38 @@ class StackFailures(FailureCatalog):
                 )
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield the loss of the DCS, and of each proxy's host if there are several."""
+        """Yield the loss of the DCS, and of each kind of host. A lone proxy's host is known to be an outage."""
         if self.spec.dcs:
             down = step("dcs_kill", "dcs-majority", self._loop_s + self._retry_s + BRIEF_S)
             yield self.survived("dcs-down", "The DCS loses its quorum", down, outage_s=4)
+        nodes = {node.name: frozenset(self._facts["hosts"][node.name]["units"]) for node in self.spec.nodes}
+        dedicated = [one.name for one in self.spec.dcs if len(self._facts["hosts"][one.name]["units"]) == 1]
+        if dedicated and len(self.spec.dcs) > 1:
+            yield self._dcs_host_lost(dedicated[0])
+        kinds = {nodes[node.name]: node.name for node in reversed(self.standbys)}
+        for programs, name in kinds.items():
+            if own := sorted(programs - nodes[self.spec.primary().name]):
+                off = step("host_power_off", name, self.failover_s + 3)
+                failure = self.survived(
+                    f"{name}-power-off", f"{name} loses power, with {' and '.join(own)}", off
+                )
+                yield replace(failure, outlasts_limit=True, needs_manual_recovery=self.blocked_commits())
         for host in self.spec.services if len(self.spec.services) > 1 else ():
             off = step("host_power_off", host.name, self.failover_s + 3)
             yield self.survived(f"{host.name}-power-off", f"{host.name} loses power", off)
+
+    def _is_behind_haproxy(self) -> bool:
+        return any("haproxy" in host["units"] for host in self._facts["hosts"].values())
 
     def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the known weaknesses of the settings, as far as the importers read them."""
         model = model_of(self.spec)
         for one in system(model.system).failures(model) if model else ():
-            if one.origin == "weakness" and not any(entry.action for entry in one.drill.timeline):
+            if (
+                one.origin == "weakness"
+                and not one.outlasts_limit
+                and not any(entry.action for entry in one.drill.timeline)
+            ):
                 yield replace(one, drill=replace(one.drill, route=self.route))
 
     def failures(self) -> Iterator[FailureMode]:

@@ -14,12 +14,12 @@ _HUNK: Final = re.compile(rb"(?m)^@@ -(\d+),(\d+) .*\n((?:[-+ \\].*\n)*)")
 _HUNK_LINE: Final = re.compile(rb"([-+ ])(.*)(?:\n\\ .*\n|(\n))")
 
 
-def patched(diffs: Mapping[str, str]) -> FileSnapshot:
-    """Return the files, by path, with their diffs applied. Raises ConfigError."""
+def patched(diffs: Mapping[str, str], base: FileSnapshot | None = None) -> FileSnapshot:
+    """Return the files, by path, with their diffs applied. base: replaces files on disk. Raises ConfigError."""
     snapshot = FileSnapshot()
     for file, diff in diffs.items():
         try:
-            lines = Path(file).read_bytes().splitlines(keepends=True)
+            lines = ((base and base.content(file)) or Path(file).read_bytes()).splitlines(keepends=True)
         except OSError as error:
             raise ConfigError(f"cannot read the file: {error.strerror}", file=file) from None
         for number, count, body in reversed(_HUNK.findall(diff.encode())):

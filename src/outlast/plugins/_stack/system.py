@@ -15,6 +15,7 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast.config.serialise import to_document
 from outlast.extras import missing
 from outlast.history._lab_differences import LabDifference
+from outlast.history._review import ReviewItem
 from outlast.plugins._stack import entry, hosts, programs, roots
 from outlast.plugins._stack.cluster import StackCluster, SwitchableStack
 from outlast.plugins._stack.facts import logins, version_of
@@ -32,6 +33,7 @@ from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
 from outlast.sdk import (
     ClusterSpec,
+    ConfigError,
     FailureMode,
     FindingKind,
     Lab,
@@ -146,6 +148,17 @@ class AsWrittenSystem(System[StackCluster]):
 
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         return with_fix(spec, settings)
+
+    def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        from outlast.plugins._stack.review import review_files  # here: a drill does without it
+
+        try:
+            return review_files(facts_of(spec)["files"], facts_of(spec)["patch"])
+        except ConfigError:  # they have changed since
+            return None
+
+    def _loop_query(self, spec: ClusterSpec) -> str:
+        return system(facts_of(spec)["manager"])._loop_query(spec)
 
     def _packed(self, spec: ClusterSpec) -> bytes:
         return packed(known_stack(spec))

@@ -8,14 +8,18 @@ from dataclasses import replace
 from pathlib import Path
 
 from outlast.config.serialise import to_document
+from outlast.history.assessment import ConfigChange
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.reader import describe, known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, facts_of
 from outlast.plugins._stack.services import running
 from outlast.plugins.postgres.assessed.subject import AssessedCluster, _imported
+from outlast.plugins.postgres.editing.diff import unified_diff
+from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.sdk import ClusterSpec, OutlastError, UnavailableError
+from outlast.systems.assessment import _REVIEW_KEY
 
 _known: dict[tuple[str, ...], AssessedCluster | None] = {}
 
@@ -25,10 +29,11 @@ def _importable_files(stack: Stack) -> Sequence[str]:
     services = running(stack, "patroni", "repmgrd", "pgpool", "postgres", "haproxy", "pgbouncer")
     files = [*(one.host.files.get(one.config) for one in services), stack.live_settings]
     paths = (Path(file.origin) for file in files if file and file.origin)
-    here = Path.cwd()
-    return list(
-        dict.fromkeys(str(path.relative_to(here) if path.is_relative_to(here) else path) for path in paths)
-    )
+    return list(dict.fromkeys(map(_relative, paths)))
+
+
+def _relative(path: Path) -> str:
+    return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
 
 
 def translation_of(spec: ClusterSpec) -> AssessedCluster | None:
@@ -55,17 +60,55 @@ def model_of(spec: ClusterSpec) -> ClusterSpec | None:
     return model
 
 
+def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+    """Return the diffs and steps of a fix. Its settings are applied on top of the review's corrections."""
+    if _REVIEW_KEY not in settings:
+        translation = translation_of(spec)
+        return translation.changes(settings) if translation else ()
+    corrections = _corrections(spec)
+    others = {key: value for key, value in settings.items() if key != _REVIEW_KEY}
+    changes = changes_of(_with_diffs(spec, corrections), others) if others else ()
+    both = patched(_by_path(changes), patched(_by_path(corrections)))
+    edited = [
+        replace(_change(one.file, both.content(one.file) or b""), steps=one.steps) if one.diff else one
+        for one in changes
+    ]
+    return (*(one for one in corrections if both.content(one.file) is None), *edited)
+
+
+def _corrections(spec: ClusterSpec) -> list[ConfigChange]:
+    from outlast.plugins._stack.review import corrected_files  # here: a drill does without it
+
+    changes = []
+    for file, content in corrected_files(facts_of(spec)["files"]).items():
+        with suppress(NotEditableError):  # the line holds a secret
+            changes.append(_change(file, content))
+    return changes
+
+
+def _change(file: str, content: bytes) -> ConfigChange:
+    return ConfigChange(_relative(Path(file)), unified_diff(file, Path(file).read_bytes(), content).text)
+
+
+def _by_path(changes: Sequence[ConfigChange]) -> dict[str, str]:
+    return {str(Path(change.file).absolute()): change.diff for change in changes if change.diff}
+
+
 def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
     """Return the cluster of the files with a fix's diffs applied. Raises UnavailableError if it needs more."""
-    translation, facts, stated = translation_of(spec), facts_of(spec), to_document(spec)
-    if known_stack(spec).document["stack"]["digest"] != facts["digest"]:
+    if known_stack(spec).document["stack"]["digest"] != facts_of(spec)["digest"]:
         raise UnavailableError("your files changed during the assessment; assess them again")
-    changes = translation.changes(settings) if translation else ()
+    changes = changes_of(spec, settings)
     if not changes or not all(change.diff for change in changes):
         raise UnavailableError(
             "Outlast cannot make this change in your files; make it yourself, or add --translate"
         )
-    fixed = describe(facts["files"], {str(Path(change.file).absolute()): change.diff for change in changes})
+    return _with_diffs(spec, changes)
+
+
+def _with_diffs(spec: ClusterSpec, changes: Sequence[ConfigChange]) -> ClusterSpec:
+    facts, stated = facts_of(spec), to_document(spec)
+    fixed = describe(facts["files"], _by_path(changes))
     fixed["stack"]["entry"] = facts["entry"]
     fixed.update({key: stated[key] for key in SETTABLE if key != "differences"})
     return ClusterSpec(**fixed)

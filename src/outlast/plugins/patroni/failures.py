@@ -58,6 +58,7 @@ class PatroniFailures(FailureCatalog):
     def __init__(self, spec: ClusterSpec, mode: ReplicationMode) -> None:
         super().__init__(spec, mode)
         self.timing = settings.timing(spec)
+        self.loop_s = self.timing.loop_wait
         self.standbys = tuple(node for node in sites(spec)[0].nodes if node.role != "primary")
         # A rewind and a start each take a round of the loop.
         self.recovery_s = 20 + 2 * self.timing.loop_wait
@@ -83,21 +84,29 @@ class PatroniFailures(FailureCatalog):
         return replace(failure, drill=replace(failure.drill, recovery_s=self.timing.loop_wait + 5))
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield the death of Patroni, alone and with the partition that defeats quorum commit."""
-        yield self._manager_lost("process_kill", "manager-kill", "dies")
+        """Yield a Patroni that hangs, one that its packaged unit restarts, and the defeat of quorum commit."""
+        yield self._manager_hangs()
+        yield self.failure(
+            "manager-kill",
+            "Patroni dies on the primary, and is restarted after 1 s",
+            [step("process_kill", "primary", 1, process="manager")],
+            START_S + self.timing.ttl + 3,
+            {},
+            pinned=True,
+        )
         if self.mode.is_quorum and not self.spec.watchdog and self.mode.standbys > 1:
             yield self._quorum_orphan()
 
-    def _manager_lost(self, fault: str, name: str, verb: str) -> FailureMode:
+    def _manager_hangs(self) -> FailureMode:
         # The key expires within ttl. The election and the promotion leave a few seconds to write to both nodes.
         away_s = self.timing.ttl + 10
         if self.mode.waits and not self.spec.watchdog and self.route is None:
             # No write is lost, but libpq keeps choosing the old primary. That outage shows only once it is too long.
             away_s = self.timing.ttl + self.failover_s + 5
         return self.replaced(
-            name,
-            f"Patroni {verb} on the primary while PostgreSQL keeps running",
-            step(fault, "primary", away_s, process="manager"),
+            "manager-hang",
+            "Patroni hangs on the primary while PostgreSQL keeps running",
+            step("process_pause", "primary", away_s, process="manager"),
             pinned=True,
         )
 
@@ -107,7 +116,7 @@ class PatroniFailures(FailureCatalog):
         cut_s, away_s = max(ttl // 2, ttl - loop_wait - 6), ttl + 14
         failure = self.failure(
             "quorum-orphan",
-            "Patroni dies on the primary, and then a standby is partitioned from etcd",
+            "Patroni stays dead on the primary, and then a standby is partitioned from etcd",
             [
                 step("process_kill", "primary", away_s, process="manager"),
                 step(
@@ -131,9 +140,11 @@ class PatroniFailures(FailureCatalog):
             step("dcs_kill", majority, self.timing.loop_wait + self.timing.retry_timeout + BRIEF_S),
             outage_s=4,
         )
+        if len(members) > 1:
+            yield self._dcs_host_lost(members[0].name)
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the known pitfalls that apply to this cluster's settings, and a Patroni that hangs."""
+        """Yield the known pitfalls that apply to this cluster's settings."""
         yield from super().pitfalls()
         is_only_candidate = self.mode.waits and not self.mode.is_quorum and self.mode.count == 1
         if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:
@@ -142,7 +153,6 @@ class PatroniFailures(FailureCatalog):
             yield self._unconfirmed_wal()
         if self._retained_mb() < BURST_MB:
             yield self._standby_needs_old_wal()
-        yield self._manager_lost("process_pause", "manager-hang", "hangs")
 
     def _unconfirmed_wal(self) -> FailureMode:
         published_s = self.timing.loop_wait + 5  # until Patroni has published the primary's position

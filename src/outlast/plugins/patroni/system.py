@@ -121,6 +121,11 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         defaults["patroni", "postgresql", "use_pg_rewind"] = (False, "Patroni's default")
         return defaults
 
+    def _loop_query(self, spec: ClusterSpec) -> str:
+        return (
+            "SELECT max(query_start) FROM pg_stat_activity WHERE application_name ~ '^Patroni( heartbeat)?$'"
+        )
+
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
         return (

@@ -20,6 +20,7 @@ from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Lab
 from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
+from outlast.plugins.pg_auto_failover.section import PG_AUTO_FAILOVER
 from outlast.plugins.pg_auto_failover.tuning import KNOB
 from outlast.plugins.pg_auto_failover.weaknesses import WEAKNESSES
 from outlast.plugins.postgres.builds.chosen import postgres_origin
@@ -77,6 +78,12 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         """Return the monitor's timeouts that make up a failover."""
         keys = ("health_check_period", "node_considered_unhealthy_timeout", "primary_demote_timeout")
         return {("pg_auto_failover", key): f"{settings.pace(spec)[key] / 1000:g} s" for key in keys}
+
+    def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
+        from outlast.plugins.postgres.remedies import with_settings  # here: only an assessment needs it
+
+        stated = PG_AUTO_FAILOVER.of(spec).get("mend_fast_forward", 0)
+        return with_settings(spec, {"pg_auto_failover.mend_fast_forward": stated})
 
     def program_defaults(self) -> ProgramDefaults:
         """pg_auto_failover is synchronous by default."""

@@ -48,7 +48,7 @@ _NEVER_TESTED: Final = (
     UntestedItem("Backups and the WAL archive", "these have separate drills; run `outlast suite backup`"),
     UntestedItem(
         "Your application's driver and timeouts",
-        "the assessment uses Outlast's own clients, which time out within seconds; run `outlast suite drivers`",
+        "the assessment uses Outlast's own clients; run `outlast suite drivers`",
     ),
 )
 
@@ -69,11 +69,13 @@ class FailureCatalog:
         restarts_postgres: Whether the manager restarts a crashed server instead of failing over.
         recovery_s: How long a node may take to rejoin once its fault is healed.
         own_route: The route through the manager itself, if it has one.
+        loop_s: The period of the manager's loop, if faults can be timed by it; else 0.
     """
 
     restarts_postgres = False
     own_route: str | None = None
     recovery_s: float = 40
+    loop_s: float = 0
 
     def __init__(self, spec: ClusterSpec, mode: ReplicationMode) -> None:
         self.spec = spec
@@ -160,6 +162,17 @@ class FailureCatalog:
 
     def failures(self) -> Iterator[FailureMode]:
         """Yield the failures, the most dangerous first."""
+        return (one if one.tolerated else self._at_worst_time(one) for one in self._failures())
+
+    def _at_worst_time(self, failure: FailureMode) -> FailureMode:
+        drill = failure.drill
+        if not self.loop_s or drill.worst_timing or len(drill.timeline) > 1 or drill.timeline[0].action:
+            return failure
+        return replace(
+            failure, drill=replace(drill, worst_timing=True, duration_s=drill.duration_s + self.loop_s + 1)
+        )
+
+    def _failures(self) -> Iterator[FailureMode]:
         if not self.can_fail_over():
             # Nothing can happen while the primary is away, so there is no need to wait for a timeout.
             power_off = step("host_power_off", "primary", self.failover_s if self.standbys else BRIEF_S)
@@ -171,9 +184,11 @@ class FailureCatalog:
         yield from self.dangerous()
         yield self.power_off()
         yield self._crash()
-        yield self._standby_lost()
+        yield self._at_worst_time(self._standby_lost())
         yield from self.of_manager()
         yield from self._zone_lost()
+        yield from self._without_timeouts()
+        yield from self._second_failover()
         yield self._switchover()
         yield self._blip()
         yield self.replaced(
@@ -235,6 +250,56 @@ class FailureCatalog:
                 # An election in the DCS renews the dead primary's lease, so the failover may take longer.
                 power_off = step("host_power_off", f"zone:{zone}", self.failover_s + 15)
                 yield self.replaced("zone-lost", f"The primary's zone ({zone}) loses power", power_off)
+
+    def _is_behind_haproxy(self) -> bool:
+        return self.route == "haproxy"
+
+    def _without_timeouts(self) -> Iterator[FailureMode]:
+        """Yield a client that waits until the proxy closes its connection. The reboot, which would too, is late."""
+        if self._is_behind_haproxy():
+            lost, title = (
+                step("host_power_off", "primary", self.failover_s + 3),
+                "The primary loses power, and clients have no timeouts",
+            )
+            failure = self.failure(
+                "client-without-timeouts",
+                title,
+                [lost],
+                START_S + self.failover_s + 6,
+                {"leader_changes": 1},
+                timeouts="none",
+                until="recovered",
+            )
+            yield replace(
+                self.weakness(failure),
+                needs_failover=True,
+                outlasts_limit=True,
+                needs_manual_recovery=self.blocked_commits(),
+            )
+
+    def _second_failover(self) -> Iterator[FailureMode]:
+        if self.loop_s:
+            at_s = START_S + 3 * self.loop_s + BRIEF_S
+            steps: list[JsonValue] = [
+                {"at": START_S, "action": "switchover", "on": "primary"},
+                step("host_power_off", "primary", "after_failover", at_s - 2 * self.loop_s),
+            ]
+            title = "After a switchover, the new primary loses power"
+            failure = self.failure(
+                "second-failover",
+                title,
+                steps,
+                at_s + 2 * self.failover_s,
+                {"leader_changes": 2},
+                until="recovered",
+                worst_timing=True,
+            )
+            yield replace(failure, needs_failover=True, needs_manual_recovery=self.blocked_commits())
+
+    def _dcs_host_lost(self, host: str) -> FailureMode:
+        """Return the loss of a host that runs only the DCS, for long enough that a primary would demote itself."""
+        lost = step("host_power_off", host, self.loop_s + self.tolerated_s() + 3)
+        return self.survived("dcs-host-power-off", "A host of the DCS loses power", lost, outage_s=4)
 
     def _switchover(self) -> FailureMode:
         move: Step = {"at": START_S, "action": "switchover", "on": "primary"}
@@ -311,12 +376,15 @@ class FailureCatalog:
         checks: Mapping[str, JsonValue],
         **options: JsonValue,
     ) -> FailureMode:
-        """Return a failure that must lose no write. options: ``pinned``, ``rate``, and other keys of a drill file."""
+        """Return a failure that must lose no write. options: ``pinned``, ``rate``, ``timeouts``, and a drill's keys."""
         clients: Step = {"follow": CLIENTS, "pinned": options.pop("pinned", False)}
+        load: Step = {"clients": clients, "rate": options.pop("rate", RATE_PER_S)}
+        if "timeouts" in options:
+            load["timeouts"] = options.pop("timeouts")
         document: Step = {
             "name": name,
             "title": title,
-            "workload": {"append": {"clients": clients, "rate": options.pop("rate", RATE_PER_S)}},
+            "workload": {"append": load},
             "route": self.route,
             "timeline": timeline,
             "duration": duration_s,

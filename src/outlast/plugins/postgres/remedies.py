@@ -107,7 +107,8 @@ class RemedyCatalog:
         if self.is_caused_by("clients-without-timeouts"):
             return "Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout."
         if kind is FindingKind.SLOW_RECOVERY and self.mode.blocks_without(1):
-            return "Add a standby, so that commits can be confirmed while one node is down."
+            node = "a third node" if len(self.spec.nodes) == 2 else "a standby"
+            return f"Add {node}, so that commits can be confirmed while one node is down."
         if kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
             return "Spread the voting members across three zones, so that any two zones form a quorum."
         return ""
@@ -191,6 +192,9 @@ class RemedyCatalog:
             yield from self.fences()
         yield from self.unblocked_replay()
         route = list(self.faster_route())
+        if any(load.timeouts for load in self.symptom.drill.workloads()):  # only the proxy can end their wait
+            yield from (one for one in route if "haproxy.shutdown_sessions" in one.settings)
+            return
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         for faster in self.faster_standby_loss() if self.hits_standby() else self.faster_failover():
@@ -307,7 +311,7 @@ class RemedyCatalog:
 
     def faster_route(self) -> Iterator[Remedy]:
         """Yield the changes, all together, with which the proxies follow a new primary at once."""
-        if self.symptom.drill.route not in PROXIES:
+        if not self._is_proxied():
             return
         haproxy = HAPROXY_SECTION.of(self.spec)
         if not haproxy.shutdown_sessions:
@@ -324,11 +328,16 @@ class RemedyCatalog:
             cost = "PgBouncer tries to log in every second while there is no primary."
             yield Remedy({"pgbouncer.server_login_retry": 1}, cost)
 
+    def _is_proxied(self) -> bool:
+        """Files that run as written have a route of their own, so their translation tells."""
+        route = self.symptom.drill.route
+        return (self.spec.client_route if route == "entry" else route) in PROXIES
+
     def target_s(self) -> float | None:
         """Return how long the manager may take, so that clients are back within the RTO. None without an RTO."""
         if self.symptom.rto_s is None:
             return None
-        is_proxied = self.symptom.drill.route in PROXIES
+        is_proxied = self._is_proxied()
         return self.symptom.rto_s - (min(1.0, rise_s(HAPROXY_SECTION.of(self.spec))) if is_proxied else 0)
 
     # What happened

@@ -66,7 +66,10 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
     entries = []
     for number, (finding, fix) in enumerate(zip(findings, fixes, strict=True), 1):
         first = fixes.index(fix) + 1
-        marks = {"accepted": finding.accepted, "by design": finding.by_design}
+        marks = {
+            "remaining risk" if finding.remaining_risk else "accepted": finding.accepted,
+            "by design": finding.by_design,
+        }
         entries.append(
             FindingEntry(
                 number=number,
@@ -76,7 +79,8 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
                 marks=tuple(mark for mark, applies in marks.items() if applies),
                 fails=fails(finding),
                 same_fix_as=first if fix and first < number else None,
-                is_recommended=bool(fix) and fix.items() <= recommended.items(),
+                is_recommended=bool(fix or (finding.remedy and finding.remedy.corrects_review))
+                and fix.items() <= recommended.items(),
                 is_recommendation=bool(fix) and fix == recommended,
             )
         )

@@ -9,6 +9,7 @@ from outlast.checkers.base import Verdict
 from outlast.history._lab_differences import described
 from outlast.history.assessment import Assessment
 from outlast.report._lab_differences import junit_properties
+from outlast.report.assessment._review import merged
 from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
 from outlast.report.assessment.recovery import recovery_rows
 from outlast.report.assessment.summary import answer, early_end, started_at
@@ -19,6 +20,7 @@ from outlast.report.junit import case_element, junit_xml, mark_skipped, suite_el
 def junit(assessment: Assessment) -> str:
     """Return an assessment as one JUnit document. It is free of failures and errors only for a ``pass``."""
     cases = [
+        *_review_cases(assessment),
         *map(_finding_case, finding_entries(assessment)),
         *_failure_cases(assessment),
         *(_skipped("assess.not_tested", item.what, item.reason) for item in assessment.not_tested),
@@ -41,6 +43,13 @@ def junit(assessment: Assessment) -> str:
         figures[f"{failure.name}.outage_s"] = failure.outage_s
     name = f"assess {assessment.cluster}"
     return junit_xml([suite_element(name, cases, assessment.duration_s, started_at(assessment), figures)])
+
+
+def _review_cases(assessment: Assessment) -> Iterator[Element]:
+    for one, places in merged(assessment.review).items():
+        verdict = Verdict.FAIL if one.severity == "error" else Verdict.PASS
+        lines = [one.summary, one.consequence, one.correction]
+        yield case_element("assess.review", f"{one.severity}: {places}: {one.summary}", None, verdict, lines)
 
 
 def _finding_case(entry: FindingEntry) -> Element:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from outlast.history.assessment import Assessment
-from outlast.report.assessment import recovery, summary, wording
+from outlast.report.assessment import _with_fix, recovery, summary, wording
+from outlast.report.assessment._review import merged
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import finding_entries, rerun_result
 from outlast.report.assessment.timeline import draw_timeline
@@ -30,6 +31,8 @@ def html(assessment: Assessment) -> str:
         entries=finding_entries(assessment),
         untested=summary.untested_by_reason(assessment),
         simulation_note=summary.simulation_note(assessment),
+        review=merged(assessment.review),
+        with_fix=_with_fix,
         wording=wording,
         diff_lines=diff_lines,
         same_edits=same_edits,

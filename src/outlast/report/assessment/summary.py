@@ -7,6 +7,7 @@ from typing import Final
 
 from outlast.history._lab_differences import ACCEPT_OPTION, decisive_summary
 from outlast.history.assessment import AssessedFinding, Assessment, FindingKind
+from outlast.report.assessment._review import counted
 from outlast.report.assessment.findings import by_severity, fails, is_intended_wait
 from outlast.report.assessment.wording import count, elapsed, listed, seconds
 
@@ -29,13 +30,19 @@ def answer(assessment: Assessment) -> str:
     findings = by_severity(assessment.findings)
     differs = decisive_summary(assessment.differences)
     subject = "A modified copy of this configuration" if differs else "This configuration"
+    errors = counted(assessment.review, "error")
+    is_fixed = assessment.recommendation is not None and assessment.recommendation.verified
     if failing := [finding for finding in findings if fails(finding)]:
         happened = listed(list(dict.fromkeys(map(_what_happened, failing))))
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
-        return f"{subject} {happened}; {_fixes(fixed, len(failing))}."
+        fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
+        return f"{subject} {happened}; {fixes}." + f" The review found {errors}." * bool(errors)
+    if errors:
+        return f"The review found {errors} in your files; {_fixes(is_fixed, 1)}."
     if not assessment.tested:
         return "There is no verdict, because no failure was tested on a real cluster."
-    tested = count(len(assessment.tested), "tested failure")
+    decided = [one for one in assessment.tested if one.origin != "simulation"]
+    tested = count(len(decided), "tested failure")
     if differs and not assessment.differences_accepted:
         return (
             f"There is no verdict: {differs}. Review the differences, and add {ACCEPT_OPTION} to get a verdict on "
@@ -45,12 +52,19 @@ def answer(assessment: Assessment) -> str:
         return f"There is no verdict: the results of {tested} are not enough to assess this configuration."
     text = f"{subject} survived {tested}"
     accepted = [finding for finding in findings if finding.accepted and finding.status == "confirmed"]
-    if not all(map(is_intended_wait, accepted)):
+    risks = [finding for finding in accepted if finding.remaining_risk]
+    if not all(is_intended_wait(one) or one.remaining_risk for one in accepted):
         text += ", with data loss that your RPO accepts"
     if any(map(is_intended_wait, accepted)):
         text += "; by design, writes stop while the primary cannot reach a standby"
-    if outages_s := [failure.outage_s for failure in assessment.tested if failure.outage_s is not None]:
+    if outages_s := [failure.outage_s for failure in decided if failure.outage_s is not None]:
         text += f"; the longest downtime was {seconds(max(outages_s))}"
+    if happened := listed(
+        list(dict.fromkeys(_what_happened(one) for one in risks if not is_intended_wait(one)))
+    ):
+        text += f"; as a remaining risk, it {happened}"
+    if warnings := counted(assessment.review, "warning"):
+        text += f"; the review found {warnings}"
     if suspected := sum(finding.status == "suspected" for finding in findings):
         text += f"; {count(suspected, 'suspected finding')} {'is' if suspected == 1 else 'are'} unconfirmed"
     return f"{text}."

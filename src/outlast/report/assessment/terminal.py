@@ -11,6 +11,14 @@ from rich.console import Console
 
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.report._lab_differences import add_differences
+from outlast.report.assessment._review import add_review
+from outlast.report.assessment._with_fix import (
+    apply_command,
+    cell_with_fix,
+    change_text,
+    only_with_fix,
+    other_problem,
+)
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
 from outlast.report.assessment.recovery import (
@@ -21,7 +29,7 @@ from outlast.report.assessment.recovery import (
     rto_objective,
 )
 from outlast.report.assessment.summary import answer, early_end, simulation_note, untested_by_reason
-from outlast.report.assessment.wording import assignments, count, listed, sentence
+from outlast.report.assessment.wording import count, listed, sentence
 from outlast.report.lines import Lines, Span, wrap
 
 _LABEL_WIDTH: Final = 11
@@ -34,11 +42,10 @@ _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "remove
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
     """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and the commands that rerun it."""
     out = _overview(console, assessment, verbose)
-    entries = finding_entries(assessment)
-    for entry in entries:
+    _recommendation(out, assessment, verbose)
+    add_review(out, assessment.review)
+    for entry in finding_entries(assessment):
         _finding(out, entry, verbose)
-    if assessment.recommendation is not None:
-        _recommendation(out, assessment.recommendation, verbose)
     _limits(out, assessment, verbose)
     out.line()
     out.prose(simulation_note(assessment))
@@ -51,7 +58,7 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
 
 
 def print_assessment_summary(console: Console, assessment: Assessment, reference: str) -> None:
-    """Print the result, the table, a line for each confirmed finding, and the recommended change.
+    """Print the result, the table, the recommended change, and a line for each remark and confirmed finding.
 
     Args:
         console: Where to print.
@@ -60,6 +67,9 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
     """
     out, entries = _overview(console, assessment, verbose=False, brief=True), finding_entries(assessment)
     confirmed = [entry for entry in entries if entry.finding.status == "confirmed"]
+    _recommendation(out, assessment, verbose=False)
+    add_review(out, assessment.review, brief=True)
+    shown = assessment.recommendation.cost if assessment.recommendation else ""
     if confirmed:
         out.heading("Confirmed findings")
     for entry in confirmed:
@@ -67,15 +77,12 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
             _finding_line(entry), lead=(f"{entry.number}. ", "bold red" if entry.fails else "bold yellow")
         )
         remedy = entry.finding.remedy
-        if remedy and remedy.cost and entry.same_fix_as is None and not entry.is_recommendation:
+        if remedy is None and entry.fails:
+            out.prose(sentence(entry.finding.no_remedy), lead=("   ", ""))
+        if remedy and remedy.cost not in shown and entry.same_fix_as is None and not entry.is_recommendation:
             out.field("Cost", sentence(remedy.cost))
         if remedy and remedy.verified and not entry.is_recommended and entry.same_fix_as is None:
             _changes(out, remedy.changes, verbose=False)
-    if (recommended := assessment.recommendation) is not None:
-        proof = "verified" if recommended.verified else "NOT verified in combination"
-        out.heading(f"Recommended change: {', '.join(assignments(recommended.settings))} ({proof})")
-        out.field("Cost", sentence(recommended.cost))
-        _changes(out, recommended.changes, verbose=False)
     omitted = {"unconfirmed finding": len(entries) - len(confirmed)}
     if assessment.verdict == "fail":
         omitted |= {"warning": len(assessment.warnings), "untested case": len(assessment.not_tested)}
@@ -106,27 +113,38 @@ def _finding_line(entry: FindingEntry) -> str:
     if remedy is None:
         return f"{text} No fix was verified." if entry.fails else text
     proof = "verified" if remedy.verified else "NOT verified"
-    return f"{text} Fix: {', '.join(assignments(remedy.settings))} ({proof})."
+    return f"{text} Fix: {change_text(remedy)} ({proof})."
 
 
 def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
     objectives = assessment.objectives
     rows = recovery_rows(assessment, windows=verbose or objectives.rpo_s is not None)
-    if not rows:
+    if not rows and not assessment.tested_with_fix:
         return
     table: list[list[Span]] = [
         [("Failure", "bold"), ("Data loss (RPO)", "bold"), ("Downtime (RTO)", "bold")],
         [(text, "dim") for text in ("Your objective", rpo_objective(objectives), rto_objective(objectives))],
     ]
     for row in rows:
-        title = row.title + (" (split brain)" if row.two_writers else "")
-        table.append([(title, ""), _cell(row.rpo), _cell(row.rto, row.footnote)])
-    rpo_width, rto_width = (max(len(cells[column][0]) for cells in table) for column in (1, 2))
-    titles = [wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
+        problem = "split brain" if row.two_writers else other_problem(row.failure)
+        table.append(
+            [(row.title + f" ({problem})" * bool(problem), ""), _cell(row.rpo), _cell(row.rto, row.footnote)]
+        )
+    if assessment.tested_with_fix:
+        added = only_with_fix(assessment)
+        table += [[(one.title, ""), ("not run", ""), ("", "")] for one in added]
+        after = [_cell(cell_with_fix(assessment, one.name)) for one in (*assessment.tested, *added)]
+        table = [
+            [*cells, cell]
+            for cells, cell in zip(table, [("With the fix", "bold"), ("", ""), *after], strict=True)
+        ]
+    _, *widths = (max(len(text) for text, _ in column) + 2 for column in zip(*table, strict=True))
+    titles = [wrap(cells[0][0], out.width - sum(widths) - 2) or [""] for cells in table]
     title_width = max(len(line) for title in titles for line in title) + 2
     out.line()
-    for (first, *rest), ((_, style), rpo, rto) in zip(titles, table, strict=True):
-        out.line((first.ljust(title_width), style), (rpo[0].ljust(rpo_width + 2), rpo[1]), rto)
+    for (first, *rest), ((_, style), *cells, last) in zip(titles, table, strict=True):
+        padded = [(text.ljust(width), own) for (text, own), width in zip(cells, widths, strict=False)]
+        out.line((first.ljust(title_width), style), *padded, last)
         for line in rest:
             out.line((f"  {line}", style))
     for note, letter in footnotes(assessment).items():
@@ -182,16 +200,19 @@ def _fix(out: Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) ->
         out.command("Rerun", remedy.replay)
 
 
-def _settings(out: Lines, label: str, remedy: TriedRemedy, unverified: str = "NOT verified") -> None:
-    proof = "verified" if remedy.verified else unverified
-    text = f"{', '.join(assignments(remedy.settings))} ({proof}). {rerun_result(remedy)}"
+def _settings(out: Lines, label: str, remedy: TriedRemedy) -> None:
+    proof = "verified" if remedy.verified else "NOT verified"
+    text = f"{change_text(remedy)} ({proof}). {rerun_result(remedy)}"
     out.field(label, text, "green" if remedy.verified else "yellow")
 
 
-def _recommendation(out: Lines, remedy: TriedRemedy, verbose: bool) -> None:
+def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
+    if (remedy := assessment.recommendation) is None:
+        return
     out.heading("Recommended change")
-    _settings(out, "Settings", remedy, "NOT verified in combination")
+    _settings(out, "Settings", remedy)
     out.field("Cost", sentence(remedy.cost))
+    out.command("Patch", apply_command(assessment))
     if verbose:
         out.command("Rerun", remedy.replay)
     _changes(out, remedy.changes, verbose)

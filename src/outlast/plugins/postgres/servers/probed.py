@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import Collection
 from typing import Final, cast
@@ -88,6 +89,19 @@ class ProbedServers(ABC):
         ]
         troubles = await asyncio.gather(*(_behind(self, node.name, goal, transaction) for node in others))
         return "; ".join(filter(None, troubles))
+
+    async def _next_change(self, node: str, query: str, timeout_s: float) -> bool:
+        """Wait until a query's one value changes. Return False if it is NULL, cannot be read or stays the same."""
+        with contextlib.suppress(psycopg.Error, OSError):
+            async with asyncio.timeout(timeout_s), contextlib.AsyncExitStack() as stack:
+                connection = await self.connect(node)
+                stack.push_async_callback(connection.close)
+                first = await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S))
+                while first != [(None,)]:
+                    await asyncio.sleep(RECONNECT_S)
+                    if await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S)) != first:
+                        return True
+        return False
 
     async def wall_clock_s(self, node: str) -> float:
         """Return the time of a node's server. Raises HostError."""

@@ -1,0 +1,161 @@
+"""Builds one change for all findings, and judges it on the whole list of failures.
+
+A round is an assessment of the changed cluster. Its own findings extend the change, which starts the next round.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.assess.cases import (
+    SEVERITY,
+    Confirmed,
+    FailureCase,
+    Settings,
+    Trial,
+    _WholeFix,
+    setting_texts,
+)
+from outlast.experiments.assess.experiment import Experiment, _failures_of, experiment_of
+from outlast.history.assessment import FindingKind
+from outlast.systems.assessment import Remedy
+
+ROUNDS_MAX: Final = 4
+FAILED_STARTS_MAX: Final = 2
+
+
+@dataclass(slots=True, eq=False)
+class FixRound:
+    """The failures of the cluster with one change. cases: by name; empty until ``begin``. refused: what cannot run."""
+
+    remedy: Remedy
+    cases: dict[str, FailureCase] = field(default_factory=dict)
+    refused: list[str] = field(default_factory=list)
+
+    def begin(self, before: Sequence[FailureCase]) -> None:
+        """List the failures of the user's cluster, and those that only the changed one has."""
+        if self.cases or self.refused:
+            return
+        settings, lead = self.remedy.settings, before[0]
+
+        def remedied(experiment: Experiment, more: Settings) -> Experiment:
+            return lead._remedied(experiment, {**settings, **more})
+
+        trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
+        for spec in [one.experiment.spec for one in trials.values() if isinstance(one, Trial)][:1]:
+            for failure in (one for one in _failures_of(spec) if one.drill.name not in trials):
+                try:
+                    trials[failure.drill.name] = Trial(
+                        experiment_of(failure, spec, lead.objectives.rto_s), settings
+                    )
+                except (ConfigError, UnavailableError) as error:
+                    trials[failure.drill.name] = error.message
+        for name, trial in trials.items():
+            if isinstance(trial, str):
+                self.refused.append(f"{name} cannot be run here: {trial}")
+            else:
+                self.cases[name] = FailureCase(trial.experiment, lead.objectives, remedied)
+                self.cases[name].first = trial
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether every failure has a verdict."""
+        trials = [case.first for case in self.cases.values()]
+        is_unexplained = any(run.has_other_failure for trial in trials for run in trial.outcomes)
+        return (
+            bool(trials)
+            and not self.refused
+            and not is_unexplained
+            and all(one.is_complete for one in trials)
+        )
+
+
+def listed(cases: Sequence[FailureCase]) -> list[FailureCase]:
+    """Return the fixed list, which decides the verdict."""
+    return [case for case in cases if case.suspicion is None]
+
+
+def failing(cases: Sequence[FailureCase]) -> list[Confirmed]:
+    """Return the findings that fail an assessment, the most severe first."""
+    findings = (one for case in cases for one in case.findings() if not one.is_accepted)
+    return sorted(findings, key=lambda one: SEVERITY[one.kind])
+
+
+def cannot_start(cases: Sequence[FailureCase]) -> bool:
+    """Return whether a cluster has repeatedly failed to start, and never started."""
+    runs = [run for case in cases for run in case.first.outcomes]
+    return len(runs) >= FAILED_STARTS_MAX and all(run.is_cluster_error for run in runs)
+
+
+def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
+    """Return the rounds that follow from the runs so far, and tell each case the change of the last one."""
+    if not (before := listed(cases)):
+        return []
+    lead, rounds = before[0], list[FixRound]()
+    parts: dict[tuple[str, FindingKind], Remedy] = {}
+    change, findings = Remedy(lead._corrections, ""), list(filter(_came_first, failing(before)))
+    while len(rounds) < ROUNDS_MAX:
+        tried = [one.remedy.settings for one in rounds]
+        for finding, part in list(_proposals(findings, lead, change.settings, tried)):
+            key = finding.case.experiment.drill.name, finding.kind
+            change, parts[key] = _extended(change, part), _extended(parts.get(key, Remedy({}, "")), part)
+        if not change.settings or change.settings in tried:
+            break
+        rounds.append(lead._rounds.setdefault(setting_texts(change.settings), FixRound(change)))
+        findings = failing(list(rounds[-1].cases.values()))
+    for case in before:
+        own = {kind: part for (name, kind), part in parts.items() if name == case.experiment.drill.name}
+        case._fix = _WholeFix(rounds[-1].remedy, own) if rounds else None
+    return rounds
+
+
+def obsolete(cases: Sequence[FailureCase]) -> list[Trial]:
+    """Return the trials of changes that a later finding has overtaken."""
+    current = rounds_of(cases)
+    dropped = (one for case in cases for one in case._rounds.values() if one not in current)
+    return [case.first for one in dropped for case in one.cases.values()]
+
+
+def _came_first(finding: Confirmed) -> bool:
+    """A finding that only a repeat shows is judged by the change in hand, instead of starting another."""
+    runs = finding.case.first.outcomes
+    return finding.kind in next(run for run in runs if finding.kind in run.found or not run.gap).found
+
+
+def _proposals(
+    findings: Sequence[Confirmed], lead: FailureCase, settings: Settings, tried: Sequence[Settings]
+) -> Iterator[tuple[Confirmed, Remedy]]:
+    """Yield each finding's smallest remedy that is new and fits the others. A severer finding keeps its values."""
+    added: dict[str, object] = {}
+    served: list[tuple[Confirmed, Remedy]] = []
+    for finding in sorted(findings, key=lambda one: (SEVERITY[one.kind], -len(one.candidates()))):
+        # A run that missed its cause is offered only the last resort. What suits the others gets its turn first.
+        shared = [part for other, part in served if other.kind is finding.kind and _has_fewer(finding, other)]
+        for one in shared[:1] or finding.candidates():
+            own = {key: added.get(key, value) for key, value in one.settings.items()}
+            is_new = not any(one.settings.items() <= earlier.items() for earlier in tried)
+            if is_new and isinstance(lead.trial_with({**settings, **added, **own}), Trial):
+                yield (
+                    finding,
+                    Remedy(own, one.cost if own == one.settings or own.keys() - added.keys() else ""),
+                )
+                added |= own
+                served.append((finding, one))
+                break
+
+
+def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:
+    own = finding.candidates()
+    return bool(own) and all(one in other.candidates() for one in own)
+
+
+def _extended(change: Remedy, part: Remedy) -> Remedy:
+    """Return both. The first one's cost is dropped if none of its settings remains."""
+    costs = [change.cost] * (not change.settings.keys() <= part.settings.keys() or not part.cost) + [
+        part.cost
+    ]
+    sentences = (one.removesuffix(".") + "." for cost in costs for one in cost.split(". ") if one)
+    return Remedy({**change.settings, **part.settings}, " ".join(dict.fromkeys(sentences)))

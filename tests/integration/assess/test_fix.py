@@ -1,0 +1,75 @@
+"""One change answers all findings, and counts as verified only if nothing is left with it."""
+
+import io
+from pathlib import Path
+
+import pytest
+from rich.console import Console
+from scripted_labs import Happening, ScriptedLabs
+from skips import needs
+
+from outlast.config import load_cluster
+from outlast.history._review import ReviewItem
+from outlast.history.assessment import ConfigChange
+from outlast.history.assessment_store import load_assessment
+from outlast.report.assessment import html, junit
+from outlast.report.assessment.terminal import print_assessment_summary
+
+
+def loss(drill, spec):
+    return Happening(lost=5 * (drill.name.endswith("partition") and spec.sync == "off"))
+
+
+def summary(result):
+    console = Console(file=io.StringIO(), width=100)
+    print_assessment_summary(console, result, "last")
+    return " ".join(console.file.getvalue().split())
+
+
+@pytest.mark.parametrize("is_curable", [True, False])
+async def test_a_side_effect_on_another_failure_extends_the_change_or_refutes_it(assess, is_curable):
+    def script(drill, spec):
+        is_cured = is_curable and "retry_timeout" in spec.patroni
+        is_slow = drill.name == "manager" and spec.sync == "on" and not is_cured
+        return Happening(outage_s=98.0) if is_slow else loss(drill, spec)
+
+    result = await assess(ScriptedLabs(script), rto_s=30, changes=lambda _: (ConfigChange("a", "+x\n"),))
+    assert result.recommendation.settings == {"sync": "on", "patroni.retry_timeout": 4}
+    assert result.recommendation.verified is result.findings[0].remedy.verified is is_curable
+    row = "manager none 1.0 s no loss, " + ("1.0 s" if is_curable else "98.0 s [FAIL]")
+    assert row in summary(result) and "With the fix" in html(result)
+    assert ("an RTO above 98 s" in summary(result)) is not is_curable
+    assert Path(result.patch_file).read_text() == "+x\n"
+    assert load_assessment(Path(result.store)) == result
+
+
+async def test_a_loss_in_one_run_of_three_needs_six_clean_runs(assess):
+    labs = ScriptedLabs(lambda *_: Happening(lost=len(labs.runs) == 1))
+    assert (await assess(labs)).recommendation.verified
+    assert [spec.sync for drill, spec in labs.runs if drill.name == "partition"].count("on") == 6
+
+
+@needs("repmgr")
+async def test_a_fix_that_ends_automatic_recovery_asks_for_a_third_node(assess):
+    result = await assess(
+        ScriptedLabs(loss), spec=load_cluster("repmgr", ["nodes=2", "sync=off", "ports={}"])
+    )
+    assert result.recommendation is None
+    assert "ends automatic recovery" in summary(result) and "Add a third node" in summary(result)
+
+
+@pytest.mark.parametrize(("severity", "verdict"), [("error", "fail"), ("warning", "pass")])
+async def test_an_error_in_the_files_fails_although_every_drill_passes(assess, severity, verdict):
+    review = (ReviewItem(file="db1.yml", line=7, severity=severity, summary="fsync is <off>"),)
+    result = await assess(ScriptedLabs(lambda *_: Happening()), review=review)
+    assert result.verdict == verdict
+    assert f"Read from your files, without a lab {severity} db1.yml:7: fsync" in summary(result)
+    assert all("fsync is &lt;off&gt;" in text for text in (html(result), junit(result)))
+
+
+async def test_a_change_is_not_verified_while_an_error_remains(assess):
+    error = ReviewItem(
+        file="db1.yml", line=5, severity="error", summary="one etcd", correction="Add two members."
+    )
+    change = (await assess(ScriptedLabs(loss), review=(error,))).recommendation
+    assert not change.verified and change.result.endswith("one etcd. Add two members.")
