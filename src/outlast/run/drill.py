@@ -183,14 +183,7 @@ class _DrillDriver(RunDriver):
         if self._drill.name == BY_HAND and not plan:
             return Bystander(cluster, observer, subject.load, self._say)
         return Nemesis(
-            cluster,
-            plan,
-            subject.request.seed,
-            self._say,
-            injector,
-            subject.permanent.keep,
-            observer.latest,
-            worst_timing=self._drill.worst_timing,
+            cluster, plan, subject.request.seed, self._say, injector, subject.permanent.keep, observer.latest
         )
 
     async def _timeline(self) -> None:

@@ -37,7 +37,7 @@ class Nemesis(Injections):
 
     seed: behind every choice. injector: finds a fault by name. keep: takes over a fault with ``heal: never``;
     without it such a fault is healed at the end. records: one a step that came to its time, in order
-    of injection. observed: makes the wait for a failover cheaper. worst_timing: as in a drill.
+    of injection. observed: makes the wait for a failover cheaper.
     """
 
     def __init__(
@@ -49,8 +49,6 @@ class Nemesis(Injections):
         injector: Callable[[str], Fault] = fault,
         keep: Callable[[OpenInjection], None] | None = None,
         observed: Observed | None = None,
-        *,
-        worst_timing: bool = False,
     ) -> None:
         super().__init__(cluster, 0, say)
         self._plan = plan
@@ -58,7 +56,6 @@ class Nemesis(Injections):
         self._fault = injector
         self._keep = keep
         self._observed = observed
-        self._worst_timing = worst_timing
         self._tasks: list[asyncio.Task[None]] = []
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
@@ -101,7 +98,7 @@ class Nemesis(Injections):
         if planned > end_ns:
             return
         await asyncio.sleep(seconds_until(planned - AIM_NS))
-        if self._worst_timing and step.heal != 0:  # an operator's action is never detected
+        if step.worst_timing:
             if place:
                 await asyncio.wait(self._tasks[:place])
             await worst_moment(

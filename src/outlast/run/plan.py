@@ -19,7 +19,7 @@ from outlast.registry import warn_of_broken_plugins
 class PlannedInjection:
     """One planned injection. at_s: seconds from the start of the load. on: a symbolic target or a node's name.
     heal: ``after_failover``, ``end`` or seconds after the injection. fast_forward: whether detection is skipped if
-    it powers a node off."""
+    it powers a node off. worst_timing: whether it waits for the moment at which detection takes longest."""
 
     at_s: float
     fault: str
@@ -27,6 +27,7 @@ class PlannedInjection:
     params: Mapping[str, JSON]
     heal: str | float
     fast_forward: bool = False
+    worst_timing: bool = False
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed and stored."""
@@ -52,7 +53,15 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
             ) from error
         heal = entry.heal if entry.fault else 0.0
         steps += [
-            PlannedInjection(at_s, name, entry.on or "primary", params, heal, drill.fast_forward)
+            PlannedInjection(
+                at_s,
+                name,
+                entry.on or "primary",
+                params,
+                heal,
+                drill.fast_forward,
+                drill.worst_timing and bool(entry.fault),
+            )
             for at_s in entry.times_s(drill.duration_s)
         ]
     return tuple(sorted(steps, key=lambda step: step.at_s))

@@ -198,6 +198,8 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return SQL whose result changes with each round of the manager's loop on a node, or ""."""
         return ""
 
+    _review_module = ""
+    """The package that reviews this manager's files. It has a function ``check``, and ``rules.yaml``."""
     _extra_start_s = 0.0
     """How much longer than most its labs take to start."""
 

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 from scripted_labs import Happening, ScriptedLabs
-from skips import needs
 
 from outlast.config import load_cluster
 from outlast.history._review import ReviewItem
@@ -14,6 +13,8 @@ from outlast.history.assessment import ConfigChange
 from outlast.history.assessment_store import load_assessment
 from outlast.report.assessment import html, junit
 from outlast.report.assessment.terminal import print_assessment_summary
+from outlast.systems.assessment import Remedy
+from outlast.systems.registry import system
 
 
 def loss(drill, spec):
@@ -49,10 +50,10 @@ async def test_a_loss_in_one_run_of_three_needs_six_clean_runs(assess):
     assert [spec.sync for drill, spec in labs.runs if drill.name == "partition"].count("on") == 6
 
 
-@needs("repmgr")
-async def test_a_fix_that_ends_automatic_recovery_asks_for_a_third_node(assess):
+async def test_a_fix_that_ends_automatic_recovery_asks_for_a_third_node(assess, monkeypatch):
+    monkeypatch.setattr(type(system("streaming")), "remedies", lambda *_: [Remedy({"sync": "strict"}, "")])
     result = await assess(
-        ScriptedLabs(loss), spec=load_cluster("repmgr", ["nodes=2", "sync=off", "ports={}"])
+        ScriptedLabs(loss), spec=load_cluster("streaming", ["nodes=2", "sync=off", "ports={}"])
     )
     assert result.recommendation is None
     assert "ends automatic recovery" in summary(result) and "Add a third node" in summary(result)

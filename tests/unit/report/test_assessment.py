@@ -227,10 +227,10 @@ def test_the_same_edit_of_each_nodes_file_is_printed_once() -> None:
     assert text(assessment, verbose=True).count("+++ ") == 3
 
 
-def test_a_cost_is_printed_beside_its_fix_and_beside_the_recommendation() -> None:
+def test_a_cost_is_printed_beside_the_recommendation() -> None:
     for printed in (text(failing_assessment()), summary_text(failing_assessment())):
-        findings, recommendation = " ".join(printed.split()).split("Recommended change")
-        assert SYNC.cost in findings and SYNC.cost in recommendation
+        _, recommendation = " ".join(printed.split()).split("Recommended change")
+        assert SYNC.cost in recommendation.partition("1. Data loss")[0]
 
 
 def test_only_a_brief_report_of_a_failure_omits_long_reasons() -> None:

@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Final
+from typing import Any, Final
 
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess.experiment import Experiment
@@ -16,9 +16,6 @@ from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome
 from outlast.history.assessment import FindingKind, RecoveryObjectives, TimelineEvent
 from outlast.systems.assessment import ObservedSymptom, Remedy
 from outlast.systems.registry import system
-
-if TYPE_CHECKING:
-    from outlast.experiments.assess._fix import FixRound
 
 Settings = Mapping[str, object]
 
@@ -132,7 +129,7 @@ class FailureCase:
         self._fix: _WholeFix | None = None
         # The first case of a list keeps these two for all of them.
         self._corrections: Settings = {}
-        self._rounds: dict[tuple[str, ...], FixRound] = {}
+        self._rounds: dict[tuple[str, ...], Any] = {}  # of _fix.FixRound
 
     @property
     def is_essential(self) -> bool:

@@ -47,6 +47,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     needs_extension = True
     manager_starts_server = False
     rendered_programs = on_demand(".defaults:rendered")
+    _review_module = "outlast.plugins.repmgr._review"
     failure_catalog = on_demand(".assessment:RepmgrFailures")
     remedy_catalog = on_demand(".assessment:RepmgrRemedies")
     replication_mode = on_demand(".assessment:replication_mode")

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from difflib import SequenceMatcher
+from importlib import import_module
 from io import BytesIO
 from pathlib import Path
 from typing import Final
@@ -14,20 +15,18 @@ from typing import Final
 from outlast.config.snapshot import FileSnapshot
 from outlast.history._review import ReviewItem
 from outlast.plugins._stack.directory import has_hosts, read_directory
+from outlast.plugins._stack.facts import MANAGERS
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.review.files import content_of, read_files, text_of
 from outlast.plugins._stack.services import running, supply_units
-from outlast.plugins.patroni import _review as patroni
-from outlast.plugins.pgpool import _review as pgpool
 from outlast.plugins.postgres._review import proxies, servers
 from outlast.plugins.postgres._review.model import FileReview, FileSetting, shipped
 from outlast.plugins.postgres.editing.editor import NotEditableError
-from outlast.plugins.repmgr import _review as repmgr
 from outlast.sdk import ConfigError
+from outlast.systems.registry import system
 
-_MANAGERS: Final = (patroni, repmgr, pgpool)
 _SEVERITIES: Final = ("error", "warning", "note")
 _EDITS_MAX: Final = 50
 """For each file."""
@@ -92,7 +91,8 @@ def _placed(paths: Sequence[str]) -> Stack:
 
 
 def _review(paths: Sequence[str]) -> FileReview:
-    modules = (__file__, servers.__file__, *(one.__file__ for one in _MANAGERS))
+    managers = [import_module(system(name)._review_module) for name in MANAGERS.values()]
+    modules = (__file__, servers.__file__, *(one.__file__ for one in managers))
     books = [shipped(Path(str(file)).with_name("rules.yaml")) for file in modules]
     rules, rollouts = (
         {name: one for book in books for name, one in book[part].items()} for part in ("rules", "rollouts")
@@ -103,7 +103,7 @@ def _review(paths: Sequence[str]) -> FileReview:
     except ConfigError as error:
         review.add("not-placed", FileSetting("", error.file or paths[0], error.line), reason=error.reason)
     read_files(review, paths, stack)
-    for manager in _MANAGERS:
+    for manager in managers:
         manager.check(review)
     for file in (one for one in review.files if not one.host):
         if file.root.kind == "postgresql":  # it may be a fragment, so report nothing as missing
