@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
@@ -9,9 +10,10 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import make_conninfo
 
+from outlast.clock import now_ns
 from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
 from outlast.errors import ClusterError, UnavailableError
-from outlast.pace import scaled
+from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
 from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
@@ -25,6 +27,8 @@ from outlast.systems.safety import ConfinesLoad, _NamesServers
 from outlast.workloads.base import LoadContext
 from outlast.workloads.config import WorkerConfig
 
+_PRIMARY_TIMEOUT_S: Final = 5.0
+_PRIMARY_POLL_S: Final = 0.25
 SETUP_TIMEOUT_S: Final = 10.0
 PACED_LATE_MAX_S: Final = 2.0
 """A paced workload sends its ops in bursts, so some wait for earlier ones. Like the application that it stands for, it
@@ -57,9 +61,11 @@ async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequen
     Raises ClusterError, or UnavailableError for a missing extension.
     """
     assert isinstance(cluster, HasServers)
-    primary = (await cluster.view()).primary
-    if primary is None:
-        raise ClusterError("cannot create the workload's tables: no node accepts writes")
+    deadline = scaled_deadline_ns(_PRIMARY_TIMEOUT_S)
+    while (primary := (await cluster.view()).primary) is None:  # one probe can time out on a busy machine
+        if now_ns() > deadline:
+            raise ClusterError("cannot create the workload's tables: no node accepts writes")
+        await asyncio.sleep(_PRIMARY_POLL_S)
     database, user = cluster.spec.database, cluster.spec.user
     try:
         if isinstance(workload, NeedsSuperuser) and not statements:
