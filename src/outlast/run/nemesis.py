@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from outlast.clock import now_ns, seconds_until
-from outlast.errors import OutlastError
+from outlast.errors import ClusterError, OutlastError
 from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
@@ -99,11 +99,7 @@ class Nemesis(Injections):
             return
         await asyncio.sleep(seconds_until(planned - AIM_NS))
         if step.worst_timing:
-            if place:
-                await asyncio.wait(self._tasks[:place])
-            await worst_moment(
-                self._cluster, step.on, step_rng(self._seed, place), self._say, is_first=not place
-            )
+            await self._wait_for_worst_moment(step, place, end_ns)
             planned = now_ns() + AIM_NS
         self._overdue.add(place)
         try:
@@ -140,6 +136,21 @@ class Nemesis(Injections):
             if await self.try_heal(opened):
                 return
             await asyncio.sleep(RETRY_S)
+
+    async def _wait_for_worst_moment(self, step: PlannedInjection, place: int, end_ns: int) -> None:
+        """Raise ClusterError if the drill ends first: it must not pass without its fault."""
+        try:
+            async with asyncio.timeout(seconds_until(end_ns - NS_PER_S)):
+                if place:
+                    await asyncio.wait(self._tasks[:place])
+                await worst_moment(
+                    self._cluster, step.on, step_rng(self._seed, place), self._say, is_first=not place
+                )
+        except TimeoutError:
+            raise ClusterError(
+                f"{step.fault} was not injected: worst_timing delayed it until the end of the drill",
+                hint="increase the duration",
+            ) from None
 
     def _hand_over(self, opened: OpenInjection) -> None:
         if self._keep is not None:

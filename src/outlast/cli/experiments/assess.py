@@ -45,6 +45,7 @@ from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.assessment._review import print_review
 from outlast.report.html.write import check_page_file
 
+_ONLY_FOR_LABS: Final = ("rto", "rpo", "budget", "jobs", "executor", "seed", "builds", "accept_differences")
 _NOT_FOR_A_REVIEW: Final = (
     "html_file",
     "junit_file",
@@ -223,6 +224,8 @@ def _show_review(
             raise ConfigError(
                 "cannot be combined with --review-only", key=option.opts[0], hint="omit one of them"
             )
+        if is_given and option.name in _ONLY_FOR_LABS:
+            warn(f"{option.opts[0]} has no effect with --review-only")
     if review is None:
         for missing in (one for one in sources if not os.path.exists(one) and one not in PRESETS):  # noqa: PTH110
             raise ConfigError("no such file or directory", file=missing)
