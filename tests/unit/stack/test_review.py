@@ -320,3 +320,10 @@ def test_vip_manager_must_watch_the_leader_key(tmp_path: Path) -> None:
     )
     (file := tmp_path / "vip-manager.yml").write_text(text.format("other"))
     assert corrected_files(paths) == {str(file): text.format("shop").encode()}
+
+
+def test_a_warning_is_corrected_only_on_request(tmp_path: Path) -> None:
+    paths = write(tmp_path, "patroni", "db*", FSYNC, "unix_socket_directories: '.'")
+    assert corrected_files(paths) == {}
+    corrected = corrected_files(paths, also=["socket-in-data-directory"])
+    assert [b"/var/run/postgresql" in one for one in corrected.values()] == [True] * 3

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from codecs import BOM_UTF8
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from difflib import SequenceMatcher
 from importlib import import_module
-from io import BytesIO
 from pathlib import Path
 from typing import Final
 
@@ -23,6 +20,7 @@ from outlast.plugins._stack.review.files import content_of, read_files, text_of
 from outlast.plugins._stack.services import running, supply_units
 from outlast.plugins.postgres._review import proxies, servers
 from outlast.plugins.postgres._review.model import FileReview, FileSetting, shipped
+from outlast.plugins.postgres.editing.diff import with_text
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.sdk import ConfigError
 from outlast.systems.registry import system
@@ -41,8 +39,11 @@ def review_files(paths: Sequence[str], patch: Mapping[str, str] | None = None) -
     )
 
 
-def corrected_files(paths: Sequence[str]) -> dict[str, bytes]:
-    """Return the new content of each file in which an error can be corrected. Raises ConfigError."""
+def corrected_files(paths: Sequence[str], also: Collection[str] = ()) -> dict[str, bytes]:
+    """Return the new content of each file in which an error can be corrected. Raises ConfigError.
+
+    also: the rules whose warnings are corrected too.
+    """
     snapshot, corrected, tried = FileSnapshot(), dict[str, bytes](), set[tuple[str, str, int]]()
     errors: set[tuple[str, str]] = set()  # one may turn into a warning once another node's copy is corrected
     with snapshot.active():
@@ -50,7 +51,9 @@ def corrected_files(paths: Sequence[str]) -> dict[str, bytes]:
         for _ in range(_EDITS_MAX):
             changed: set[Path] = set()
             found = _review(paths).found
-            errors |= {(item.file, item.summary) for item in found if item.severity == "error"}
+            errors |= {
+                (item.file, item.summary) for item in found if item.severity == "error" or item.rule in also
+            }
             counts = Counter((item.file, item.summary) for item in found)
             for item, edit in found.items():
                 attempt = (item.file, item.summary, counts[item.file, item.summary])
@@ -59,25 +62,12 @@ def corrected_files(paths: Sequence[str]) -> dict[str, bytes]:
                     tried.add(attempt)
                     with suppress(NotEditableError):
                         if (new := edit(old := text_of(item.file))) != old:
-                            corrected[item.file] = _encoded(content_of(item.file), old, new)
+                            corrected[item.file] = with_text(content_of(item.file), new)
                             snapshot.add(item.file, corrected[item.file])
                             changed.add(Path(item.file).resolve())
             if not changed:
                 break
     return corrected
-
-
-def _encoded(content: bytes, old: str, new: str) -> bytes:
-    """Return a new text with the file's line endings. Unchanged lines keep their bytes."""
-    raw, before, after = (
-        BytesIO(one).readlines() for one in (content.removeprefix(BOM_UTF8), old.encode(), new.encode())
-    )
-    ending, parts = b"\r\n" if b"\r\n" in content else b"\n", [BOM_UTF8] * content.startswith(BOM_UTF8)
-    for action, start, end, first, last in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
-        parts += (
-            raw[start:end] if action == "equal" else [one.replace(b"\n", ending) for one in after[first:last]]
-        )
-    return b"".join(parts)
 
 
 def _placed(paths: Sequence[str]) -> Stack:

@@ -11,6 +11,7 @@ from typing import Final
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
+from outlast.config.formats.text import decode
 from outlast.plugins._stack.directory import has_hosts, read_file
 from outlast.plugins._stack.facts import host_facts
 from outlast.plugins._stack.gaps import ADDRESS, code_of
@@ -46,7 +47,7 @@ def content_of(file: str) -> bytes:
 
 def text_of(file: str) -> str:
     """Return that file as text with Unix line endings."""
-    return content_of(file).decode("utf-8-sig", errors="replace").replace("\r\n", "\n")
+    return decode(content_of(file), file=file)
 
 
 def read_files(review: FileReview, paths: Sequence[str], stack: Stack | None) -> None:

@@ -165,14 +165,18 @@ rules:
     summary: wal_log_hints is {value}
     consequence: Unless the cluster has data checksums, a former primary cannot be rewound.
     correction: Set wal_log_hints to on.
-  socket-in-data-directory:
+  extra-socket-in-data-directory: &socket
     severity: warning
     in: postgresql
-    when: {unix_socket_directories: '(.*, *)?\./?(,.*)?'}
+    when: {unix_socket_directories: '(?=.*,)(.*, *)?\./?(,.*)?'}
     summary: unix_socket_directories puts the socket in the data directory
     consequence: pg_rewind can fail on the socket file, and a former primary then does not rejoin.
     correction: Use a directory outside the data directory, such as /var/run/postgresql.
     restart: true
+  socket-in-data-directory:
+    <<: *socket
+    when: {unix_socket_directories: '\./?'}
+    set: /var/run/postgresql
   archive-fails:
     severity: error
     in: postgresql
