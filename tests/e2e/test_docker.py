@@ -164,16 +164,20 @@ def is_unended_outage(check: dict[str, str]) -> bool:
     return check["name"] == "outage" and "last outage is unknown" in check["summary"]
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_each_system_survives_a_killed_primary_under_load(system: str, tmp_path: Path) -> None:
     need_daemon()
     drill = tmp_path / "kill.yaml"
     drill.write_text(KILL)
+    # With short timeouts, pg_autoctl's restart races the monitor's failover. The old primary then joins the election,
+    # which can stay stuck (pg_auto_failover#1060).
+    profile = "default" if system == "pg_auto_failover" else "fast"
     words = (
         "--system",
         system,
         "--profile",
-        "fast",
+        profile,
         "--set",
         "dataset=null",
         "--runtime",
