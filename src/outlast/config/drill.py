@@ -308,10 +308,15 @@ class DrillSpec:
         default=False,
         description="count the downtime limit again from each fault that removes a member, as chaos does",
     )
+    sequential: Switch = Field(
+        default=False,
+        description="delay each step until the earlier ones are over, the cluster is healthy and writes succeed; the "
+        "delay does not count towards the duration",
+    )
     worst_timing: Switch = Field(
         default=False,
-        description="delay each fault until the earlier steps are over, the cluster is healthy, and the manager has "
-        "just finished a round of its loop, so that detection takes longest",
+        description="like sequential, and also delay each fault until the manager has just finished a round of its "
+        "loop, so that detection takes longest",
     )
     level: Level = Field(default="read-committed", description="isolation level of the clients' transactions")
     route: RouteName | None = Field(

@@ -1,4 +1,4 @@
-"""Finds the moment at which a fault takes longest to detect: just after a round of the manager's loop."""
+"""Waits for the moment of a step: a healthy cluster, or the end of a round of the manager's loop."""
 
 from __future__ import annotations
 
@@ -24,10 +24,8 @@ class _WatchesQueries(Protocol):
     async def _next_change(self, node: str, query: str, timeout_s: float) -> bool: ...
 
 
-async def worst_moment(
-    cluster: Cluster, on: str, rng: random.Random, say: Callable[[str], None], *, is_first: bool
-) -> None:
-    """Wait for it. After an earlier step, the manager first gets a healthy cluster and one round to record that."""
+async def healthy_again(cluster: Cluster) -> None:
+    """Wait for at most one failover time. After that, the next step meets the cluster as it is."""
 
     async def unhealthy() -> str:
         await asyncio.sleep(HEALTH_POLL_S)
@@ -37,10 +35,16 @@ async def worst_moment(
         )
         return view.missing or "no standby is synchronous" * (not is_protected)
 
+    with contextlib.suppress(ClusterError):
+        await wait_for(unhealthy, unscaled(cluster.model.outage_s), "a healthy cluster")
+
+
+async def worst_moment(
+    cluster: Cluster, on: str, rng: random.Random, say: Callable[[str], None], *, is_first: bool
+) -> None:
+    """Wait until a fault takes longest to detect. After an earlier step, the manager gets one more round."""
     timeout_s, query = cluster.model.outage_s, system(cluster.spec.system)._loop_query(cluster.spec)
-    with contextlib.suppress(ClusterError):  # the step then meets the cluster as it is
-        if not is_first:
-            await wait_for(unhealthy, unscaled(timeout_s), "a healthy cluster")
+    with contextlib.suppress(ClusterError):  # there is no such target, which the injection reports
         nodes = {node.name for node in cluster.spec.nodes}
         targets = [name for name in await resolve(on, cluster, rng) if name in nodes]
         node = (targets or await resolve("primary", cluster, rng))[0]

@@ -152,9 +152,12 @@ class _DrillDriver(RunDriver):
         return start_ns
 
     async def drive(self) -> None:
-        subject = self._subject
         async with self._sampled():
             await self._timeline()
+        await self._resumed()
+
+    async def _resumed(self) -> None:
+        subject = self._subject
         await outlast_outage(
             subject.load,
             subject.prepared.checkers,
@@ -192,10 +195,13 @@ class _DrillDriver(RunDriver):
         if drill.until == "recovered" and isinstance(nemesis, Nemesis):
             self._say(f"running the workload until the cluster recovers (at most {drill.duration_s:g} s)")
             self._recovery = RecoveryWatch(subject.cluster, subject.observer, subject.load.last_acks)
-            await nemesis.run(self._end_ns, self._recovery.wait)
+            await nemesis.run(self._end_ns, self._recovery.wait, self._resumed)
         else:
             self._say(f"running the workload for {drill.duration_s:g} s")
-            await nemesis.run(self._end_ns)
+            if isinstance(nemesis, Nemesis):
+                await nemesis.run(self._end_ns, resumed=self._resumed)
+            else:
+                await nemesis.run(self._end_ns)
 
     def _sampled(self) -> contextlib.AbstractAsyncContextManager[None]:
         """Return what samples the members' resources, where a check needs them."""

@@ -12,12 +12,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from outlast.clock import now_ns, seconds_until
-from outlast.errors import ClusterError, OutlastError
+from outlast.errors import OutlastError
 from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
 from outlast.history.history import FaultRecord
-from outlast.run._worst_timing import worst_moment
+from outlast.run._worst_timing import healthy_again, worst_moment
 from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
@@ -59,18 +59,31 @@ class Nemesis(Injections):
         self._tasks: list[asyncio.Task[None]] = []
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
+        self._delays: dict[int, asyncio.Task[int]] = {}
 
-    async def run(self, end_ns: int, recovered: Recovered | None = None) -> None:
+    async def run(
+        self,
+        end_ns: int,
+        recovered: Recovered | None = None,
+        resumed: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
         """Carry the plan out until end_ns, then heal everything that is still open.
 
         A fault that is to last until a failover gets the time that the cluster's settings allow, also beyond end_ns.
         recovered: awaited with the records once every step is over. The run ends as soon as it returns.
+        resumed: returns once writes succeed again. A sequential step waits for it, and end_ns moves by its delay.
         """
+        self._delays = {
+            place: asyncio.create_task(self._delay_ns(step, place, resumed))
+            for place, step in enumerate(self._plan)
+            if step.sequential
+        }
         tasks = self._tasks = [
             asyncio.create_task(self._step(step, place, end_ns)) for place, step in enumerate(self._plan)
         ]
         try:
-            await self._wait_for_end(end_ns, recovered)
+            delay_ns = max(await asyncio.gather(*self._delays.values()), default=0)
+            await self._wait_for_end(end_ns + delay_ns, recovered)
             await self.finish_proofs()
             await asyncio.gather(*self._failovers)
         finally:
@@ -97,10 +110,10 @@ class Nemesis(Injections):
         planned = self.start_ns + int(step.at_s * NS_PER_S)
         if planned > end_ns:
             return
+        if step.sequential:
+            delay_ns = await self._delays[place]
+            planned, end_ns = planned + delay_ns, end_ns + delay_ns
         await asyncio.sleep(seconds_until(planned - AIM_NS))
-        if step.worst_timing:
-            await self._wait_for_worst_moment(step, place, end_ns)
-            planned = now_ns() + AIM_NS
         self._overdue.add(place)
         try:
             # Repeats that wait for the same target would all strike the moment it is back.
@@ -137,20 +150,22 @@ class Nemesis(Injections):
                 return
             await asyncio.sleep(RETRY_S)
 
-    async def _wait_for_worst_moment(self, step: PlannedInjection, place: int, end_ns: int) -> None:
-        """Raise ClusterError if the drill ends first: it must not pass without its fault."""
-        try:
-            async with asyncio.timeout(seconds_until(end_ns - NS_PER_S)):
-                if place:
-                    await asyncio.wait(self._tasks[:place])
-                await worst_moment(
-                    self._cluster, step.on, step_rng(self._seed, place), self._say, is_first=not place
-                )
-        except TimeoutError:
-            raise ClusterError(
-                f"{step.fault} was not injected: worst_timing delayed it until the end of the drill",
-                hint="increase the duration",
-            ) from None
+    async def _delay_ns(
+        self, step: PlannedInjection, place: int, resumed: Callable[[], Awaitable[None]] | None
+    ) -> int:
+        """Wait for a sequential step's turn, and return by how much that is later than planned."""
+        aimed_ns = self.start_ns + int(step.at_s * NS_PER_S) - AIM_NS
+        await asyncio.sleep(seconds_until(aimed_ns))
+        if place:
+            await asyncio.wait(self._tasks[:place])
+            await healthy_again(self._cluster)
+            if resumed:
+                await resumed()
+        if step.worst_timing:
+            await worst_moment(
+                self._cluster, step.on, step_rng(self._seed, place), self._say, is_first=not place
+            )
+        return now_ns() - aimed_ns
 
     def _hand_over(self, opened: OpenInjection) -> None:
         if self._keep is not None:

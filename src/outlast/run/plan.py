@@ -19,7 +19,8 @@ from outlast.registry import warn_of_broken_plugins
 class PlannedInjection:
     """One planned injection. at_s: seconds from the start of the load. on: a symbolic target or a node's name.
     heal: ``after_failover``, ``end`` or seconds after the injection. fast_forward: whether detection is skipped if
-    it powers a node off. worst_timing: whether it waits for the moment at which detection takes longest."""
+    it powers a node off. worst_timing: whether it waits for the moment at which detection takes longest.
+    sequential: whether it waits until the cluster has recovered from the earlier steps."""
 
     at_s: float
     fault: str
@@ -28,6 +29,7 @@ class PlannedInjection:
     heal: str | float
     fast_forward: bool = False
     worst_timing: bool = False
+    sequential: bool = False
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed and stored."""
@@ -61,6 +63,7 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
                 heal,
                 drill.fast_forward,
                 drill.worst_timing and bool(entry.fault),
+                drill.sequential or drill.worst_timing,
             )
             for at_s in entry.times_s(drill.duration_s)
         ]

@@ -10,7 +10,9 @@ from outlast.config.drill import DrillSpec
 from outlast.history.assessment import FindingKind
 
 _REVIEW_KEY: Final = "review"
-"""Among a change's settings, it stands for the corrections of the errors that the review has found in the files."""
+"""Among a change's settings, it stands for the corrections of the errors that the review has found in the files.
+
+``review.RULE`` also corrects the warnings of that rule."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,6 +25,8 @@ class FailureMode:
         needs_failover: Whether the fault lasts so long that another node should take over before it is healed.
         needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "".
         outlasts_limit: Whether its fault must last beyond the RTO, because healing would end the outage.
+        needs_rto: Whether it only causes a stall that the settings allow, so that just a stated RTO can judge it.
+        unseen_loop_s: How much later the manager may notice the fault, at a point of its loop that Outlast cannot see.
     """
 
     drill: DrillSpec
@@ -31,6 +35,8 @@ class FailureMode:
     needs_failover: bool = False
     needs_manual_recovery: str = ""
     outlasts_limit: bool = False
+    needs_rto: bool = False
+    unseen_loop_s: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -47,6 +47,8 @@ class FixRound:
         trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
         for spec in [one.experiment.spec for one in trials.values() if isinstance(one, Trial)][:1]:
             for failure in (one for one in _failures_of(spec) if one.drill.name not in trials):
+                if failure.needs_rto and lead.objectives.rto_s is None:
+                    continue
                 try:
                     trials[failure.drill.name] = Trial(
                         experiment_of(failure, spec, lead.objectives.rto_s), settings

@@ -54,8 +54,8 @@ BACK_OFF: Final = 0.7
 
 def phase_of(live: Live | None) -> LabPhase:
     """Return the phase of a run from what it has published."""
-    if live is None or not live.faults:
-        return LabPhase.STARTING
+    if live is None or not live.faults:  # a load may wait for the manager's loop
+        return LabPhase.WATCHING if live and live.phase == "load" else LabPhase.STARTING
     if any(one.fault in _CPU_BOUND and live.elapsed_s < one.at_s + RESTART_S for one in live.faults):
         return LabPhase.RESTARTING
     if live.faults_active:
@@ -69,7 +69,7 @@ def room_for(phases: Iterable[LabPhase], cores: float, free_bytes: int, idle_cor
     phases = list(phases)
     starting = phases.count(LabPhase.STARTING)
     unreserved = (cores - sum(CORES[phase] for phase in phases)) / CORES[LabPhase.STARTING]
-    idle = min((idle_cores - phases.count(LabPhase.RESTARTING)) / START_CORES, cores - starting)
+    idle = min((idle_cores - phases.count(LabPhase.RESTARTING)) / START_CORES, cores + 1 - starting)
     return max(int(not phases), min(math.floor(max(unreserved, idle)), free_bytes // LAB_BYTES - starting))
 
 
@@ -98,9 +98,11 @@ class LocalLabs:
         phases, idle = list(map(_phase, self._runs)), self._cores - self._load.busy_cores()
         if -math.inf < idle < SATURATED_CORES and len(phases) > self._cores:
             return len(phases)  # the labs need more than is reserved for them
-        for run, phase in zip(self._runs.values(), phases, strict=True):
+        for folder, run in self._runs.items():
             # A lab that starts now would be at its busiest when such a drill injects its fault.
-            needs_core = phase is LabPhase.STARTING and not self._cpu_bound.isdisjoint(run.words)
+            needs_core = not self._cpu_bound.isdisjoint(run.words) and not (
+                (live := _live(folder)) and live.faults
+            )
             idle -= needs_core + (
                 time.monotonic() < run.started_s + WINDOW_S
             )  # the second is not measured yet
@@ -139,4 +141,8 @@ async def local_labs(spec: ClusterSpec, jobs: int | None) -> AsyncIterator[Calla
 
 
 def _phase(folder: Path) -> LabPhase:
-    return phase_of(next(map(read_live, folder.glob("*/")), None))
+    return phase_of(_live(folder))
+
+
+def _live(folder: Path) -> Live | None:
+    return next(map(read_live, folder.glob("*/")), None)

@@ -183,6 +183,11 @@ class Assessor:
 
     def _add(self, failure: FailureMode, suspicion: Suspicion | None = None) -> None:
         objectives = self._request.objectives
+        if failure.needs_rto and objectives.rto_s is None:
+            self._refused.append(
+                UntestedItem(failure.drill.title, "it only stalls writes; add --rto to test it")
+            )
+            return
         try:
             if failure.drill.name in self._request._skipped:
                 raise UnavailableError("it was skipped")

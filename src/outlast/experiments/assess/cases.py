@@ -214,7 +214,9 @@ class Confirmed:
             return True
         is_downtime = self.kind is FindingKind.SLOW_RECOVERY and not self.intended_wait
         experiment = self.case.experiment
-        is_overlap = len(experiment.drill.timeline) > 1 and not self.worst.found[self.kind].rules
+        is_overlap = len(experiment.drill.timeline) > 1 and not (
+            experiment.measures_rto and self.worst.found[self.kind].rules
+        )
         return (
             experiment.failure.origin == "weakness" and is_downtime and (is_overlap or not self.candidates())
         )

@@ -16,7 +16,9 @@ from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 _CPU_BOUND: Final = ("process_kill", "switchover")
-_STRETCH_MAX: Final = 4.0
+_HELD_MAX: Final = 4.0
+"""A cluster that is still down after so many failover times is waiting for the repair, whatever the RTO."""
+_PAST_LIMIT_S: Final = 3.0
 REJOIN_S: Final = 6.0
 """The usual time from the last heal until a drill has shown recovery."""
 
@@ -29,6 +31,7 @@ class Experiment:
         drill: The failure's drill with the assessment's limits, so that ``outlast drill`` fails on each finding.
         model_s: The longest outage that the cluster's settings allow for one failover.
         outage_limit_s: The drill's limit.
+        allowance_s: By how much that is below the RTO, because the fault may not land at the worst time.
     """
 
     failure: FailureMode
@@ -36,6 +39,7 @@ class Experiment:
     drill: DrillSpec
     model_s: float
     outage_limit_s: float
+    allowance_s: float = 0.0
 
     @property
     def title(self) -> str:
@@ -51,7 +55,7 @@ class Experiment:
     def _is_cpu_bound(self) -> bool:
         """Whether its downtime is work, such as crash recovery, and not the wait for a timeout."""
         timeline = self.drill.timeline
-        return any(
+        return len(timeline) == 1 and any(
             (one.fault or one.action) in _CPU_BOUND and "process" not in one.params for one in timeline
         )
 
@@ -64,6 +68,8 @@ class Experiment:
     def load_s(self) -> float:
         """How long its load is expected to run."""
         drill = self.drill
+        if any(entry.heal == "never" for entry in drill.timeline):
+            return max(drill.duration_s, self.model_s)
         if drill.until != "recovered":
             return drill.duration_s
         # A cluster that keeps its primary is watched for as long as a failover may take.
@@ -74,11 +80,27 @@ class Experiment:
 def experiment_of(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     """Return a failure's experiment. Raises ConfigError or UnavailableError if it cannot be run."""
     model_s = _model_s(failure.drill, spec)
-    if failure.outlasts_limit and rto_s is not None and rto_s > model_s:
-        failure = replace(failure, drill=_stretched(failure.drill, min(rto_s / model_s, _STRETCH_MAX)))
+    if rto_s is None:
+        return _limited(failure, spec, model_s, model_s, is_held=_measures_rto(failure))
+    held_s = _faulty_s(failure.drill, model_s)
+    if failure.outlasts_limit:
+        rto_s = min(rto_s, _HELD_MAX * model_s)
+        failure = _held_for(failure, max(held_s, rto_s + _PAST_LIMIT_S))
+    elif failure.needs_rto:
+        failure = _held_for(failure, min(held_s, rto_s + _PAST_LIMIT_S))
+    allowance_s = min(failure.unseen_loop_s, max(0.0, model_s - rto_s), rto_s / 2)
     # A stated RTO also holds where the cluster waits for a repair by design.
-    is_held = _measures_rto(failure) or (rto_s is not None and failure.origin != "simulation")
-    return _limited(failure, spec, model_s, rto_s or model_s, is_held=is_held)
+    limited = _limited(failure, spec, model_s, rto_s - allowance_s, is_held=failure.origin != "simulation")
+    return replace(limited, allowance_s=allowance_s)
+
+
+def _held_for(failure: FailureMode, seconds: float) -> FailureMode:
+    """Return a failure whose one fault is healed after so many seconds."""
+    drill, (entry,) = failure.drill, failure.drill.timeline
+    duration_s = drill.duration_s + seconds - float(entry.heal)
+    return replace(
+        failure, drill=replace(drill, timeline=(replace(entry, heal=seconds),), duration_s=duration_s)
+    )
 
 
 def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> Experiment:

@@ -251,6 +251,9 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
         ended = check["evidence"][0]["details"]["ended"]
         what = "New connections could not commit" if is_about_connections(check) else "Writes stopped"
         stop = f"{what} for {'' if ended else 'at least '}{value:.1f} s"
+        if more_s := experiment.allowance_s:
+            worst = f"and up to {more_s:g} s more if the fault lands just after a health check"
+            return f"{stop}, {worst}; the limit is {experiment.outage_limit_s + more_s:g} s"
         return f"{stop}; the limit is {experiment.outage_limit_s:g} s"
     if kind is FindingKind.NO_REJOIN and check["evidence"]:
         return "; ".join(piece["message"] for piece in check["evidence"][:3])

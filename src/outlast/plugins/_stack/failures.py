@@ -31,7 +31,31 @@ class StackFailures(FailureCatalog):
         if self._has_patroni and mode.is_quorum:
             mode = replace(mode, is_strict=is_on(dynamic.get("synchronous_mode_strict")))
         self.loop_s = self._loop_s * self._has_patroni
+        model = model_of(spec)
+        self._modelled = (
+            {one.drill.name: one for one in system(model.system).failures(model)} if model else {}
+        )
+        self.move = "failover" if self._has_patroni and mode.is_synchronous else "switchover"
+        if model:
+            mode = replace(mode, parameters=stated_mode(model).parameters)
         super().__init__(spec, mode)
+
+    def unseen_loop_s(self) -> float:
+        """Return the period of repmgrd's or Pgpool-II's check."""
+        return max((one.unseen_loop_s for one in self._modelled.values()), default=0)
+
+    def candidates(self) -> list[str]:
+        """Leave out the standbys whose tags or priorities forbid a promotion, unless that leaves none to try."""
+        moves = self._modelled["switchover"].drill.timeline if "switchover" in self._modelled else ()
+        names = super().candidates()
+        return [name for name in names if any(move.params["to"] == name for move in moves)] or names[:1]
+
+    def standby_loss_stalls(self) -> bool:
+        """Pgpool-II connects each session to every server."""
+        return bool(self._hosts_of("pgpool")) or super().standby_loss_stalls()
+
+    def _hosts_of(self, program: str) -> list[str]:
+        return [name for name, host in self._facts["hosts"].items() if program in host["units"]]
 
     def tolerated_s(self) -> float:
         """A primary that cannot reach the DCS for retry_timeout demotes itself."""
@@ -83,18 +107,19 @@ class StackFailures(FailureCatalog):
             yield self.survived(f"{host.name}-power-off", f"{host.name} loses power", off)
 
     def _is_behind_haproxy(self) -> bool:
-        return any("haproxy" in host["units"] for host in self._facts["hosts"].values())
+        return bool(self._hosts_of("haproxy"))
 
     def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the known weaknesses of the settings, as far as the importers read them."""
-        model = model_of(self.spec)
-        for one in system(model.system).failures(model) if model else ():
-            if (
-                one.origin == "weakness"
-                and not one.outlasts_limit
-                and not any(entry.action for entry in one.drill.timeline)
-            ):
-                yield replace(one, drill=replace(one.drill, route=self.route))
+        pools = self._hosts_of("pgpool")
+        for name, one in self._modelled.items():
+            timeline = one.drill.timeline
+            if name == "balancer-loses-primary":
+                if self.spec.primary().name in pools:
+                    continue  # the primary's partition is the same failure
+                timeline = tuple(replace(cut, params={"peers": ",".join(pools)}) for cut in timeline)
+            if one.origin == "weakness" and name != "client-without-timeouts":
+                yield replace(one, drill=replace(one.drill, route=self.route, timeline=timeline))
 
     def failures(self) -> Iterator[FailureMode]:
         """Leave out the switchover of a manager that has no command for it."""

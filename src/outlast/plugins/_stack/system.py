@@ -48,8 +48,12 @@ from outlast.sdk import (
 )
 from outlast.systems import credentials
 from outlast.systems._sealed_hosts import ENTRY_PORT
+from outlast.systems.assessment import _REVIEW_KEY
 from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
+
+_SOCKET = "socket-in-data-directory"
+"""Both a rule of the review and a cause."""
 
 
 class AsWrittenSystem(System[StackCluster]):
@@ -132,8 +136,13 @@ class AsWrittenSystem(System[StackCluster]):
         return tuple(StackFailures(spec).untested())
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the manager's remedies."""
-        return system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()
+        """Return the manager's remedies. Before them comes the correction of a warning that the run has proved."""
+        cost = "Local clients must use the new socket directory, and writes pause for PostgreSQL's restart."
+        proved = [Remedy({f"{_REVIEW_KEY}.{_SOCKET}": "corrected"}, cost)] * (_SOCKET in symptom.causes)
+        return (
+            *proved,
+            *(system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()),
+        )
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return the manager's advice, unless the run has found a cause, which comes with its own."""

@@ -62,32 +62,44 @@ def model_of(spec: ClusterSpec) -> ClusterSpec | None:
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
     """Return the diffs and steps of a fix. Its settings are applied on top of the review's corrections."""
-    if _REVIEW_KEY not in settings:
+    others = {key: value for key, value in settings.items() if key.partition(".")[0] != _REVIEW_KEY}
+    if others == settings:
         translation = translation_of(spec)
         return translation.changes(settings) if translation else ()
-    corrections = _corrections(spec)
-    others = {key: value for key, value in settings.items() if key != _REVIEW_KEY}
+    corrections = _corrections(spec, [key.partition(".")[2] for key in settings.keys() - others.keys()])
     changes = changes_of(_with_diffs(spec, corrections), others) if others else ()
     both = patched(_by_path(changes), patched(_by_path(corrections)))
+    steps = {Path(one.file).absolute(): one.steps for one in corrections}
     edited = [
-        replace(_change(one.file, both.content(one.file) or b""), steps=one.steps) if one.diff else one
+        _change(
+            one.file, both.content(one.file) or b"", (*steps.get(Path(one.file).absolute(), ()), *one.steps)
+        )
+        if one.diff
+        else one
         for one in changes
     ]
     return (*(one for one in corrections if both.content(one.file) is None), *edited)
 
 
-def _corrections(spec: ClusterSpec) -> list[ConfigChange]:
-    from outlast.plugins._stack.review import corrected_files  # here: a drill does without it
+def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
+    """Return the corrections of the review's errors, and of the warnings of some rules."""
+    from outlast.plugins._stack.review import corrected_files, review_files  # here: a drill does without it
 
-    changes = []
-    for file, content in corrected_files(facts_of(spec)["files"]).items():
+    files, changes = facts_of(spec)["files"], []
+    items = [one for one in review_files(files) if one.severity == "error" or one.rule in rules]
+    for file, content in corrected_files(files, rules).items():
+        steps = (
+            f"(untested) {one.summary.rstrip('.')}. {one.correction}" for one in items if one.file == file
+        )
         with suppress(NotEditableError):  # the line holds a secret
-            changes.append(_change(file, content))
+            changes.append(_change(file, content, tuple(steps)))
     return changes
 
 
-def _change(file: str, content: bytes) -> ConfigChange:
-    return ConfigChange(_relative(Path(file)), unified_diff(file, Path(file).read_bytes(), content).text)
+def _change(file: str, content: bytes, steps: tuple[str, ...]) -> ConfigChange:
+    return ConfigChange(
+        _relative(Path(file)), unified_diff(file, Path(file).read_bytes(), content).text, steps
+    )
 
 
 def _by_path(changes: Sequence[ConfigChange]) -> dict[str, str]:

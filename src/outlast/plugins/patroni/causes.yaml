@@ -241,6 +241,18 @@ rules:
         risk: &discards Commits that exist only on this node are lost for good, so copy its data directory first.
     permanent: true
 
+  - id: socket-in-data-directory
+    explains: [node-behind]
+    cause: '{node} had diverged from the new primary, and pg_rewind failed on the Unix socket in the data directory.'
+    when:
+      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind: (error|fatal): .*\.s\.PGSQL\.\d+"'}
+    unless: *repaired
+    quote: *diverged
+    remedy:
+      - text: Set unix_socket_directories to a directory outside the data directory, and reseed the node.
+        risk: *discards
+    permanent: true
+
   - id: rewind-failed
     explains: [node-behind]
     cause: '{node} had diverged from the new primary, and pg_rewind failed: {error}.'

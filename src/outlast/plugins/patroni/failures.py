@@ -19,6 +19,7 @@ from outlast.systems.assessment import FailureMode
 
 BURST_MB: Final = 64
 """What the fault ``wal_burst`` writes."""
+_STALE_QUORUM: Final = "quorum-stale-standby"
 SMALL_LAG_BYTES: Final = 16_384
 """A limit on a candidate's lag that a few seconds of unconfirmed commits can exceed."""
 
@@ -59,6 +60,8 @@ class PatroniFailures(FailureCatalog):
         super().__init__(spec, mode)
         self.timing = settings.timing(spec)
         self.loop_s = self.timing.loop_wait
+        # In synchronous mode, Patroni switches over only to a synchronous standby. A failover is as orderly.
+        self.move = "failover" if mode.is_synchronous else "switchover"
         self.standbys = tuple(node for node in sites(spec)[0].nodes if node.role != "primary")
         # A rewind and a start each take a round of the loop.
         self.recovery_s = 20 + 2 * self.timing.loop_wait
@@ -66,6 +69,14 @@ class PatroniFailures(FailureCatalog):
     def can_fail_over(self) -> bool:
         """Return whether the tags of some standby allow its promotion."""
         return any(settings.may_lead(settings.member_tags(node)) for node in self.standbys)
+
+    def candidates(self) -> list[str]:
+        """In synchronous mode, a node with the tag nosync is never promoted."""
+        tagged = {node.name: settings.member_tags(node) for node in self.standbys}
+        names = [name for name, tags in tagged.items() if settings.may_lead(tags)]
+        return [
+            name for name in names if not (self.mode.is_synchronous and tagged[name].get("nosync"))
+        ] or names
 
     def tolerated_s(self) -> float:
         """A primary that cannot reach the DCS for retry_timeout demotes itself."""
@@ -96,6 +107,8 @@ class PatroniFailures(FailureCatalog):
         )
         if self.mode.is_quorum and not self.spec.watchdog and self.mode.standbys > 1:
             yield self._quorum_orphan()
+        if self.mode.is_quorum and self.mode.standbys > self.mode.count:
+            yield self._quorum_stale_standby()
 
     def _manager_hangs(self) -> FailureMode:
         # The key expires within ttl. The election and the promotion leave a few seconds to write to both nodes.
@@ -130,6 +143,27 @@ class PatroniFailures(FailureCatalog):
         )
         return self.weakness(failure)
 
+    def _quorum_stale_standby(self) -> FailureMode:
+        """Patroni shrinks the quorum to a standby that is still listed as connected, but receives nothing."""
+        stale, away_s = self.candidates()[0], self.failover_s
+        others = ",".join(node.name for node in self.standbys if node.name != stale)
+        stop_s = START_S + 3
+        off_s = stop_s + 3 * self.timing.loop_wait + 4
+        failure = self.failure(
+            _STALE_QUORUM,
+            "One standby lags, the others are stopped, and the primary loses power",
+            [
+                step("net_partition", stale, off_s, kind="replication-only"),
+                step("process_stop", others, off_s - stop_s + away_s, stop_s, process="manager"),
+                step("host_power_off", "primary", away_s, off_s),
+            ],
+            off_s + away_s + 4,
+            {},
+        )
+        return replace(
+            self.weakness(failure), needs_manual_recovery="no running node has all committed writes"
+        )
+
     def of_manager(self) -> Iterator[FailureMode]:
         """Yield the loss of the DCS, for long enough that a primary without failsafe_mode demotes itself."""
         members = sites(self.spec)[0].dcs
@@ -149,6 +183,11 @@ class PatroniFailures(FailureCatalog):
         is_only_candidate = self.mode.waits and not self.mode.is_quorum and self.mode.count == 1
         if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:
             yield self.reader_blocks_promotion("sync-standby")
+        if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
+            stall_s = self.sender_timeout_s() + self.loop_s + BRIEF_S
+            cut = step("net_partition", "sync-standby", stall_s, kind="replication-only")
+            stall = self.survived("sync-standby-stalls", "Replication to the synchronous standby stalls", cut)
+            yield replace(self._at_worst_time(stall), origin="weakness", needs_rto=True)
         if int(str(dynamic_settings(self.spec)["maximum_lag_on_failover"])) < SMALL_LAG_BYTES:
             yield self._unconfirmed_wal()
         if self._retained_mb() < BURST_MB:

@@ -13,7 +13,7 @@ from typing import Final
 
 from outlast.history.assessment import FindingKind
 from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.failures import dynamic_settings, postgresql_setting
+from outlast.plugins.patroni.failures import _STALE_QUORUM, dynamic_settings, postgresql_setting
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.postgres.remedies import RemedyCatalog, together
 from outlast.systems.assessment import Remedy
@@ -45,6 +45,8 @@ class PatroniRemedies(RemedyCatalog):
     def for_lost_writes(self) -> Iterator[Remedy]:
         """Yield synchronous replication first, unless the cluster has it and its Patroni was away."""
         durable, fences = list(self.durability()), list(self.fences())
+        if self.mode.is_quorum and self.symptom.drill.name == _STALE_QUORUM:
+            yield together(*durable, self._no_quorum(), *self._against_stalls())
         if durable:
             yield together(*durable)
         if fences and self._hits_manager():
@@ -190,6 +192,8 @@ class PatroniRemedies(RemedyCatalog):
 
         Quorum commit would avoid the wait, but it can lose committed writes, even with a watchdog.
         """
+        if any(entry.params.get("kind") == "replication-only" for entry in self.faults()):
+            yield from self.shorter_sender_timeout()  # the standby keeps its key
         yield from self.faster_failover()
         yield from self.shorter_sender_timeout()
 

@@ -8,14 +8,17 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.history.assessment import FindingKind, UntestedItem
 from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.postgres.failures import FailureCatalog, step
+from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
 from outlast.plugins.postgres.remedies import RemedyCatalog
 from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mode
 from outlast.systems.assessment import FailureMode, Remedy
+
+_CANDIDATE_BEHIND: Final = "candidate-behind"
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:
@@ -27,6 +30,25 @@ class KeeperFailures(FailureCatalog):
     """Adds the failures of the monitor and of pg_autoctl."""
 
     restarts_postgres = True
+
+    def unseen_loop_s(self) -> float:
+        """Keepers report every second. The health check matters only if it is the slower of the two."""
+        pace = settings.pace(self.spec)
+        is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
+        return max(1, is_slower * pace["health_check_period"] / 1000)
+
+    def dangerous(self) -> Iterator[FailureMode]:
+        """Yield the promotion of a preferred standby that must first fetch WAL from another."""
+        if len({settings.priority(node) for node in self.standbys} - {0}) > 1:
+            preferred, primary = max(self.standbys, key=settings.priority).name, self.spec.primary().name
+            yield self.weakness(
+                self.replaced(
+                    _CANDIDATE_BEHIND,
+                    "The primary loses power while the preferred standby lags",
+                    step("net_blackhole", preferred, 5, peers=primary, direction="both"),
+                    step("host_power_off", "primary", "after_failover", START_S + 2),
+                )
+            )
 
     def of_manager(self) -> Iterator[FailureMode]:
         """Yield the loss of the monitor, for longer than a keeper waits before it assumes a partition."""
@@ -57,6 +79,20 @@ class KeeperFailures(FailureCatalog):
 
 class KeeperRemedies(RemedyCatalog):
     """Adds the timeouts of the monitor and the keepers."""
+
+    def remedies(self) -> tuple[Remedy, ...]:
+        """Put equal priorities first where the preferred standby lagged, unless the failover was merely slow."""
+        if self.symptom.drill.name != _CANDIDATE_BEHIND or self.symptom.kind is FindingKind.SLOW_RECOVERY:
+            return super().remedies()
+        priorities = list(map(settings.priority, self.spec.nodes))
+        top = max(priorities)
+        equal = {f"nodes.{index}.priority": top for index, own in enumerate(priorities) if 0 < own < top}
+        cost = "The standby with the most WAL is promoted, instead of the one that you prefer."
+        return (*self._legal([Remedy(equal, cost)]), *super().remedies())
+
+    def _against_stalls(self) -> Iterator[Remedy]:
+        """Any standby confirms a commit."""
+        yield from ()
 
     def faster_failover(self) -> Iterator[Remedy]:
         """Yield timeouts that share the RTO between detecting the failure and the old primary's demotion."""

@@ -30,6 +30,10 @@ class PgpoolFailures(FailureCatalog):
         """Pgpool-II connects each session to every server, so clients wait until it has detached the standby."""
         return True
 
+    def unseen_loop_s(self) -> float:
+        """Return health_check_period."""
+        return settings.pace(self.spec).period_s
+
     def partition_heal(self) -> float | str:
         """Leave time for the lease that a remedy adds."""
         return self.failover_s + LEASE_S

@@ -39,6 +39,7 @@ PROXIES: Final = ("pgbouncer", "haproxy")
 """The routes that clients take if the cluster has their services, the outermost first."""
 CLIENTS: Final = 2
 RATE_PER_S: Final = 20
+_STALL_MAX_S: Final = 300
 
 _NEVER_TESTED: Final = (
     UntestedItem(
@@ -70,12 +71,14 @@ class FailureCatalog:
         recovery_s: How long a node may take to rejoin once its fault is healed.
         own_route: The route through the manager itself, if it has one.
         loop_s: The period of the manager's loop, if faults can be timed by it; else 0.
+        move: The action that makes a chosen standby the primary.
     """
 
     restarts_postgres = False
     own_route: str | None = None
     recovery_s: float = 40
     loop_s: float = 0
+    move = "switchover"
 
     def __init__(self, spec: ClusterSpec, mode: ReplicationMode) -> None:
         self.spec = spec
@@ -100,6 +103,14 @@ class FailureCatalog:
         """Return the longest stall of the primary that the manager's settings always tolerate."""
         knob = system(self.spec.system).knob
         return knob.rule_s(self.spec)[0] if knob else 0
+
+    def unseen_loop_s(self) -> float:
+        """Return the period of the manager's health check, if faults cannot be timed by it."""
+        return 0
+
+    def candidates(self) -> list[str]:
+        """Return the standbys that the manager may promote by itself."""
+        return [node.name for node in self.standbys if node.role != "read-only" and node.priority != 0]
 
     def partition_heal(self) -> float | str:
         """Return how long a primary is cut off: past the failover, so that clients can write to both sides."""
@@ -156,7 +167,7 @@ class FailureCatalog:
 
     def can_fail_over(self) -> bool:
         """Return whether some standby may be promoted."""
-        return any(node.role != "read-only" and node.priority != 0 for node in self.standbys)
+        return bool(self.candidates())
 
     # The list
 
@@ -166,11 +177,9 @@ class FailureCatalog:
 
     def _at_worst_time(self, failure: FailureMode) -> FailureMode:
         drill = failure.drill
-        if not self.loop_s or drill.worst_timing or len(drill.timeline) > 1 or drill.timeline[0].action:
-            return failure
-        return replace(
-            failure, drill=replace(drill, worst_timing=True, duration_s=drill.duration_s + self.loop_s + 1)
-        )
+        if self.loop_s and len(drill.timeline) == 1 and drill.timeline[0].fault:
+            return replace(failure, drill=replace(drill, worst_timing=True))
+        return replace(failure, unseen_loop_s=self.unseen_loop_s() * failure.needs_failover)
 
     def _failures(self) -> Iterator[FailureMode]:
         if not self.can_fail_over():
@@ -227,16 +236,19 @@ class FailureCatalog:
     def _standby_lost(self) -> FailureMode:
         is_awaited = self.mode.waits and not self.mode.is_quorum
         stalls = self.standby_loss_stalls() and not self.mode.blocks_without(1)
+        # Unless the manager replaces it, only wal_sender_timeout ends the wait for that standby.
+        away_s = max(self.failover_s, self.sender_timeout_s() + 3 if is_awaited and not self.loop_s else 0)
         failure = self.survived(
             "standby-power-off",
             f"{'The synchronous' if is_awaited else 'A'} standby loses power",
             step(
                 "host_power_off",
                 "sync-standby" if is_awaited else self.awaited_standby(),
-                self.failover_s if stalls else BRIEF_S,
+                away_s if stalls else BRIEF_S,
             ),
         )
-        return replace(failure, needs_manual_recovery=self.blocked_commits())
+        blocked = self.blocked_commits()
+        return replace(failure, needs_manual_recovery=blocked, outlasts_limit=bool(blocked))
 
     def awaited_standby(self) -> str:
         """Return the name of a standby that may be promoted and may confirm commits."""
@@ -255,41 +267,29 @@ class FailureCatalog:
         return self.route == "haproxy"
 
     def _without_timeouts(self) -> Iterator[FailureMode]:
-        """Yield a client that waits until the proxy closes its connection. The reboot, which would too, is late."""
-        if self._is_behind_haproxy():
-            lost, title = (
-                step("host_power_off", "primary", self.failover_s + 3),
-                "The primary loses power, and clients have no timeouts",
-            )
+        """Yield a client that waits until the proxy closes its connection. A reboot would too, so there is none."""
+        if self._is_behind_haproxy() and not self.blocked_commits():
             failure = self.failure(
                 "client-without-timeouts",
-                title,
-                [lost],
-                START_S + self.failover_s + 6,
+                "The primary loses power, and clients have no timeouts",
+                [step("host_power_off", "primary", "never")],
+                START_S + self.failover_s,
                 {"leader_changes": 1},
                 timeouts="none",
-                until="recovered",
             )
-            yield replace(
-                self.weakness(failure),
-                needs_failover=True,
-                outlasts_limit=True,
-                needs_manual_recovery=self.blocked_commits(),
-            )
+            yield replace(self.weakness(failure), needs_failover=True)
 
     def _second_failover(self) -> Iterator[FailureMode]:
         if self.loop_s:
-            at_s = START_S + 3 * self.loop_s + BRIEF_S
-            steps: list[JsonValue] = [
-                {"at": START_S, "action": "switchover", "on": "primary"},
-                step("host_power_off", "primary", "after_failover", at_s - 2 * self.loop_s),
-            ]
-            title = "After a switchover, the new primary loses power"
+            at_s = START_S + 2 * self.loop_s + BRIEF_S
             failure = self.failure(
                 "second-failover",
-                title,
-                steps,
-                at_s + 2 * self.failover_s,
+                "After a switchover, the new primary loses power",
+                [
+                    {"at": START_S, "action": "switchover", "on": "primary"},
+                    step("host_power_off", "primary", "after_failover", at_s - self.loop_s),
+                ],
+                at_s + self.failover_s,
                 {"leader_changes": 2},
                 until="recovered",
                 worst_timing=True,
@@ -302,10 +302,19 @@ class FailureCatalog:
         return self.survived("dcs-host-power-off", "A host of the DCS loses power", lost, outage_s=4)
 
     def _switchover(self) -> FailureMode:
-        move: Step = {"at": START_S, "action": "switchover", "on": "primary"}
-        checks: Step = {"leader_changes": 1}
+        """Return the failure that shows a mistake on any one node: each must lead, be followed and be routed to."""
+        moves: list[JsonValue] = [
+            {"at": START_S + place * BRIEF_S, "action": self.move, "on": "primary", "params": {"to": name}}
+            for place, name in enumerate([*self.candidates(), self.spec.primary().name])
+        ]
         return self.failure(
-            "switchover", "A planned switchover", [move], START_S + 15, checks, until="recovered"
+            "switchover",
+            "Planned switchovers to each candidate, and back",
+            moves,
+            START_S + len(moves) * BRIEF_S + 2 * self.loop_s + WATCH_S,
+            {"leader_changes": len(moves)},
+            until="recovered",
+            sequential=True,
         )
 
     def _blip(self) -> FailureMode:
@@ -331,7 +340,14 @@ class FailureCatalog:
 
     def standby_delay_s(self) -> float:
         """Return for how long a query may block a standby's replay."""
-        stated = self.mode.parameters.get("max_standby_streaming_delay", "30s").replace(" ", "")
+        return self._seconds("max_standby_streaming_delay", "30s")
+
+    def sender_timeout_s(self) -> float:
+        """Return for how long the primary waits for a silent standby, as far as a drill can follow."""
+        return min(self._seconds("wal_sender_timeout", "60s") or math.inf, _STALL_MAX_S)
+
+    def _seconds(self, name: str, default: str) -> float:
+        stated = self.mode.parameters.get(name, default).replace(" ", "")
         if stated.startswith("-"):
             return math.inf
         try:

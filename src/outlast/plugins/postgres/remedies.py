@@ -252,6 +252,7 @@ class RemedyCatalog:
         """Yield the changes that commits need, all together, to wait for a standby."""
         if not self.mode.is_synchronous and self.mode.standbys:
             yield self.sync_on()
+            yield from self._against_stalls()
         if not self.mode.commit_waits:
             yield self.parameter(
                 "synchronous_commit",
@@ -267,9 +268,19 @@ class RemedyCatalog:
             cost = "Each commit waits for a disk flush."
             yield self.parameter("fsync", "on", cost) if self.spec.fsync else Remedy({"fsync": True}, cost)
 
+    def _against_stalls(self) -> Iterator[Remedy]:
+        """Yield what keeps the wait for one synchronous standby, which a remedy introduces, within the RTO."""
+        timeout_s = self._amount("wal_sender_timeout", "60s", "ms") / 1000 or math.inf
+        if self.symptom.rto_s and timeout_s > 0.8 * self.symptom.rto_s:
+            yield from self._sender_timeout()
+
     def shorter_sender_timeout(self) -> Iterator[Remedy]:
         """Yield the ``wal_sender_timeout`` with which the primary drops a dead standby within the RTO."""
-        if self.mode.waits and self.mode.standbys > self.mode.count and self.symptom.rto_s:
+        if self.mode.waits:
+            yield from self._sender_timeout()
+
+    def _sender_timeout(self) -> Iterator[Remedy]:
+        if self.mode.standbys > self.mode.count and self.symptom.rto_s:
             timeout_s = max(2, min(30, int(self.symptom.rto_s / 2)))
             cost = (
                 f"A standby, backup or logical subscriber that is unresponsive for {timeout_s} s is disconnected "

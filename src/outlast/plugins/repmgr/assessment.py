@@ -39,6 +39,10 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
 class RepmgrFailures(FailureCatalog):
     """Adds the partitions in which a standby promotes itself beside a healthy primary."""
 
+    def unseen_loop_s(self) -> float:
+        """Return how often repmgrd checks the primary."""
+        return settings.timing(self.spec)["monitor_interval_secs"]
+
     def dangerous(self) -> Iterator[FailureMode]:
         """Yield the cut that a standby cannot tell from the loss of its primary."""
         if settings.witnesses(self.spec):
