@@ -27,7 +27,7 @@ from outlast.hosts.state import RUNS
 
 FILES: Final = Path(__file__).with_name("sound_cluster")
 SERIAL: Final = "--jobs 1"
-SKIPPED: Final = ("dcs-host-power-off", "client-without-timeouts", "second-failover")
+SKIPPED: Final = ("dcs-host-power-off", "client-without-timeouts", "second-failover", "sync-standby-stalls")
 """The benchmark keeps to ten failures, so that its figures compare between releases."""
 
 

@@ -106,8 +106,8 @@ class StackFailures(FailureCatalog):
             off = step("host_power_off", host.name, self.failover_s + 3)
             yield self.survived(f"{host.name}-power-off", f"{host.name} loses power", off)
 
-    def _is_behind_haproxy(self) -> bool:
-        return bool(self._hosts_of("haproxy"))
+    def _is_behind_proxy(self) -> bool:
+        return any(map(self._hosts_of, ("haproxy", "pgbouncer", "pgpool")))
 
     def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the known weaknesses of the settings, as far as the importers read them."""

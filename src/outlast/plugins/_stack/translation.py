@@ -69,16 +69,13 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
     corrections = _corrections(spec, [key.partition(".")[2] for key in settings.keys() - others.keys()])
     changes = changes_of(_with_diffs(spec, corrections), others) if others else ()
     both = patched(_by_path(changes), patched(_by_path(corrections)))
-    steps = {Path(one.file).absolute(): one.steps for one in corrections}
     edited = [
-        _change(
-            one.file, both.content(one.file) or b"", (*steps.get(Path(one.file).absolute(), ()), *one.steps)
-        )
-        if one.diff
-        else one
-        for one in changes
+        _change(one.file, both.content(one.file) or b"", one.steps) if one.diff else one for one in changes
     ]
-    return (*(one for one in corrections if both.content(one.file) is None), *edited)
+    # The corrections' steps come last, because a reload among them must not be what turns on a watchdog.
+    steps = tuple(dict.fromkeys(step for one in corrections for step in one.steps))
+    unique = [*edited, *(replace(one, steps=()) for one in corrections if both.content(one.file) is None)]
+    return (*unique[:-1], *(replace(last, steps=(*last.steps, *steps)) for last in unique[-1:]))
 
 
 def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:

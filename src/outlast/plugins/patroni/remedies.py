@@ -199,11 +199,10 @@ class PatroniRemedies(RemedyCatalog):
 
     def sync_on(self) -> Remedy:
         """Return synchronous_mode, which Patroni suspends while no standby is left."""
-        pause_s = settings.timing(self.spec).ttl
         return Remedy(
             {"sync": "on", **self._restated("synchronous_mode", True)},
             "Each commit waits for a round trip to a standby. If that standby fails, writes pause for up to "
-            f"about {pause_s} s. While there is no synchronous standby, commits are unprotected and Patroni does not "
+            "ttl plus loop_wait. While there is no synchronous standby, commits are unprotected and Patroni does not "
             "fail over.",
         )
 

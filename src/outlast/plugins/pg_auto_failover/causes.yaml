@@ -84,6 +84,19 @@ rules:
         risk: A real failure then causes a longer outage.
     fallback: true
 
+  - id: old-timeline
+    explains: [two-writers]
+    facts: [new-primary]
+    cause: >-
+      The preferred standby had to fetch missing WAL. Its promotion failed, and pg_autoctl then started it as a primary
+      on the old timeline.
+    when:
+      - {log: postgresql, match: 'recovery ended before configured recovery target was reached'}
+    remedy:
+      - text: Give all candidates the same priority, so that the standby with the most WAL is promoted.
+        risk: You no longer choose which standby takes over.
+    permanent: true
+
   - id: not-fenced
     explains: [two-writers]
     facts: [new-primary]

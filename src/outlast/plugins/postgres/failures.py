@@ -192,21 +192,21 @@ class FailureCatalog:
         yield self.partition()
         yield from self.dangerous()
         yield self.power_off()
-        yield self._crash()
-        yield self._at_worst_time(self._standby_lost())
-        yield from self.of_manager()
-        yield from self._zone_lost()
-        yield from self._without_timeouts()
-        yield from self._second_failover()
-        yield self._switchover()
-        yield self._blip()
         yield self.replaced(
             "frozen-primary",
             "The primary's host freezes and resumes after the failover",
             step("host_frozen", "primary", "after_failover"),
             pinned=True,
         )
+        yield from self.of_manager()
+        yield from self._zone_lost()
+        yield from self._without_timeouts()
         yield from self.pitfalls()
+        yield from self._second_failover()
+        yield self._switchover()
+        yield self._at_worst_time(self._standby_lost())
+        yield self._crash()
+        yield self._blip()
 
     def partition(self) -> FailureMode:
         """Return the primary cut off from the other members, while clients reach both sides."""
@@ -263,12 +263,12 @@ class FailureCatalog:
                 power_off = step("host_power_off", f"zone:{zone}", self.failover_s + 15)
                 yield self.replaced("zone-lost", f"The primary's zone ({zone}) loses power", power_off)
 
-    def _is_behind_haproxy(self) -> bool:
-        return self.route == "haproxy"
+    def _is_behind_proxy(self) -> bool:
+        return self.route in (*PROXIES, "pgpool")
 
     def _without_timeouts(self) -> Iterator[FailureMode]:
         """Yield a client that waits until the proxy closes its connection. A reboot would too, so there is none."""
-        if self._is_behind_haproxy() and not self.blocked_commits():
+        if self._is_behind_proxy() and not self.blocked_commits():
             failure = self.failure(
                 "client-without-timeouts",
                 "The primary loses power, and clients have no timeouts",

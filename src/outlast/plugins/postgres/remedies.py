@@ -17,7 +17,7 @@ from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.history.assessment import FindingKind
 from outlast.history.wording import plural
-from outlast.plugins.postgres.failures import PROXIES
+from outlast.plugins.postgres.failures import PROXIES, START_S
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast.systems.assessment import ObservedSymptom, Remedy
@@ -194,7 +194,8 @@ class RemedyCatalog:
         route = list(self.faster_route())
         if any(load.timeouts for load in self.symptom.drill.workloads()):  # only the proxy can end their wait
             yield from (one for one in route if "haproxy.shutdown_sessions" in one.settings)
-            return
+            if (self.symptom.outage_s or math.inf) > self.symptom.drill.duration_s - START_S:
+                return  # they hung for longer than any failover takes
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         for faster in self.faster_standby_loss() if self.hits_standby() else self.faster_failover():
