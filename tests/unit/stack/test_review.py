@@ -88,6 +88,16 @@ FSYNC, TTL = 'fsync: "on"', "ttl: 30"
 # Files, a pattern and its replacement; then the rule, its line, and "fixed" for an error that has a correction.
 MISTAKES = {
     "patroni": [
+        ("ha*", "inter 1s", "send-proxy", "haproxy-protocol", 6, "fixed"),
+        ("ha*", "-sessions", "-session", "haproxy-keyword", 6, "fixed"),
+        ("ha*", "status 200", "rstatus ^[25]", "haproxy-status", 5, "fixed"),
+        ("ha*", "/primary", "/standby-leader", "haproxy-endpoint", 4, "fixed"),
+        ("ha*", "3:5432 check", "3:5432 no-check", "haproxy-unchecked", 9, "fixed"),
+        ("ha*", "inter 1s", "inter 60s fastinter 1s", "haproxy-slow-check", 6, "warning"),
+        ("db*", ":2379", ":2380", "dcs-peer-port", 5, "warning"),
+        ("db*", '8008"}', '8008", allowlist: [10.0.0.1]}', "patroni-allowlist", 3, "warning"),
+        ("db*", "copier, password: \\w+", "copier", "patroni-no-password", 23, "warning"),
+        ("db2*", "/srv/data", "/srv/date", "host-differs", 19, "warning"),
         ("db*", FSYNC, "fsync: off", "fsync", 14, "fixed"),
         ("db*", FSYNC, "synchronous_commit: local", "commit-skips-standby", 14, "fixed"),
         ("db*", FSYNC, "wal_log_hints: false", "patroni-rewind-needs-hints", 14, "fixed"),
@@ -143,6 +153,15 @@ MISTAKES = {
         ("ha*", "1s", "20s", "haproxy-slow-check", 6, "warning"),
     ],
     "repmgr": [
+        ("repmgr2*", "standby follow", "standby promote", "repmgr-follow-promotes", 6, "error"),
+        (
+            "postgresql.conf",
+            "wal_level.*",
+            "synchronous_standby_names = 'a,b'",
+            "unknown-sync-standby",
+            2,
+            "warning",
+        ),
         ("rep*", "automatic", "manual", "no-candidate", 4, "fixed"),
         ("rep*", "follow_command", "folow_command", "misspelt-key", 6, "fixed"),
         ("rep*", "id=3", "id=2", "duplicate-identity", 1, "error"),
@@ -155,11 +174,17 @@ MISTAKES = {
         ("pg_hba*", "host all", "Host all", "hba-syntax", 2, "fixed"),
     ],
     "pgpool": [
+        ("pgpool.conf", "over.sh", "over.sh %d %h", "pgpool-no-successor", 2, "warning"),
         ("pgpool*", "= 5", "= 0", "pgpool-no-health-check", 1, "error"),
         ("pgpool*", r"\Z", "backend_flag0 = 'DISALLOW_TO_FAILOVER'\n", "pgpool-flag", 6, "fixed"),
         ("post*", "replica", "minimal", "wal-level", 2, "fixed"),
     ],
     "by host": [
+        ("*/**/haproxy.cfg", "server 30m", "server 30", "haproxy-short-timeout", 14, "warning"),
+        ("*/**/90-vip.conf", "= 1", "= 0", "nonlocal-bind", 1, "warning"),
+        ("*/**/keepalived.conf", "check-ha", "check_ha", "missing-script", 6, "warning"),
+        ("*/**/pgbouncer.ini", "=5432", "=5433", "pgbouncer-port", 2, "warning"),
+        ("db2/**/etcd", "ISE_PEER_URLS=http", "ISE_PEER_URLS=https", "etcd-peer-url", 5, "error"),
         ("db3/**/keepalived.conf", r"router_id \d+", "router_id 7", "keepalived-router", 12, "fixed"),
         ("*/**/keepalived.conf", "interval 2", "weight 2", "keepalived-weight", 7, "error"),
         ("db3/**/*.preset", ".*patroni.*", "", "not-enabled", 1, "warning"),
@@ -222,6 +247,9 @@ def test_shipped_files_have_no_error(directory: str) -> None:
         ("db*", "  data_dir", "  wal_g: {command: restore}\n  data_dir"),
         ("ha*", "10.0.0.3", "third.example.org"),
         ("ha*", "5432", "6432"),
+        ("ha*", "status 200", "! rstatus ^5"),
+        ("ha*", "status 200", "status 200-299"),
+        ("etcd*", "\\Z", "ETCD_HEARTBEAT_INTERVAL=500\nETCD_ELECTION_TIMEOUT=$T\n"),
         ("ha*", " GET /primary", ""),
     ],
 )
@@ -327,3 +355,10 @@ def test_a_warning_is_corrected_only_on_request(tmp_path: Path) -> None:
     assert corrected_files(paths) == {}
     corrected = corrected_files(paths, also=["socket-in-data-directory"])
     assert [b"/var/run/postgresql" in one for one in corrected.values()] == [True] * 3
+
+
+def test_hosts_with_another_manager_do_not_look_sound(tmp_path: Path) -> None:
+    (tmp_path / "hosts").write_text("192.0.2.1 db1\n")
+    (tmp_path / "db1/etc").mkdir(parents=True)
+    (tmp_path / "db1/etc/pg_autoctl.cfg").write_text("[pg_autoctl]\nrole = keeper\n")
+    assert [(one.rule, one.severity) for one in review_files([str(tmp_path)])] == [("no-manager", "warning")]

@@ -17,6 +17,7 @@ from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.review.files import content_of, read_files, text_of
+from outlast.plugins._stack.review.hosts import check_host, compare_copies
 from outlast.plugins._stack.services import running, supply_units
 from outlast.plugins.postgres._review import proxies, servers
 from outlast.plugins.postgres._review.model import FileReview, FileSetting, shipped
@@ -60,7 +61,7 @@ def corrected_files(paths: Sequence[str], also: Collection[str] = ()) -> dict[st
                 is_open = attempt[:2] in errors and attempt not in tried
                 if edit and is_open and Path(item.file).resolve() not in changed:
                     tried.add(attempt)
-                    with suppress(NotEditableError):
+                    with suppress(NotEditableError, ConfigError):
                         if (new := edit(old := text_of(item.file))) != old:
                             corrected[item.file] = with_text(content_of(item.file), new)
                             snapshot.add(item.file, corrected[item.file])
@@ -103,4 +104,10 @@ def _review(paths: Sequence[str]) -> FileReview:
             servers.check_hba(review, list(file.entries.values()))
     servers.check_logins(review)
     proxies.check_proxies(review)
+    if stack:
+        if not review.nodes:
+            review.add("no-manager", FileSetting("", paths[0]))
+        for host in stack.hosts if has_hosts(paths[0]) else ():
+            check_host(review, host)
+        compare_copies(review)
     return review

@@ -35,6 +35,7 @@ _STORE_OPTIONS: Final = (
         "unsafe-no-fsync",
         "bootstrap-expect",
         "server",
+        "quota-backend-bytes",
     ),
 )
 
@@ -47,7 +48,11 @@ def content_of(file: str) -> bytes:
 
 def text_of(file: str) -> str:
     """Return that file as text with Unix line endings."""
-    return decode(content_of(file), file=file)
+    content = content_of(file)
+    try:
+        return decode(content, file=file)
+    except ConfigError:  # its program may accept a value in a legacy code page
+        return content.decode("utf-8-sig", errors="replace").replace("\r\n", "\n")
 
 
 def read_files(review: FileReview, paths: Sequence[str], stack: Stack | None) -> None:
@@ -106,6 +111,11 @@ def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
                     host,
                     path,
                 )
+            if service.program == "pgpool" and (
+                origin := _origin(host, str(Path(path).parent / "pgpool_node_id"))
+            ):
+                at = FileSetting("pgpool_node_id", origin, 1, ("pgpool_node_id",), text_of(origin).strip())
+                review.files.append(FileSettings(at, host=host.name))
         for program in (
             sorted({"patroni", "repmgrd", "pgpool", "etcd", "haproxy", "keepalived"} - programs)
             if by_host
@@ -202,6 +212,10 @@ def _add(review: FileReview, root: FileSetting, host: StackHost | None = None, p
             )
     elif root.kind in ("etcd", "consul"):
         code = re.sub(r'(?m)^[ \t]*"([\w-]+)"(.*?),?$', r"\1\2", code_of(file.text))  # JSON
+        code = re.sub(r"--(force-new-cluster|unsafe-no-fsync|enable-v2)(?!\S)", r"\g<0>=true", code)
+        variables = {one.text: replace(one, path=(one.text,)) for one in file.find(r"\b(ETCD_\w+)=")}
+        known = [f"ETCD_{name}".upper().replace("-", "_") for name in _STORE_OPTIONS]
+        review.check_spelling(FileSettings(root, variables), known, sure=False)
         for name in (
             _STORE_OPTIONS if root.is_certain else ("initial-cluster",)
         ):  # a Compose file has several members

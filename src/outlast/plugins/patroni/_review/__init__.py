@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
+from ipaddress import ip_address, ip_network
 
 from outlast.plugins.patroni._review.keys import DYNAMIC, KEYS, check_keys, sections
 from outlast.plugins.patroni._review.stores import check_etcd, check_store
@@ -284,6 +286,19 @@ def _compare_nodes(review: FileReview, files: Sequence[FileSettings]) -> None:
         review.expect_same("patroni-login", names, sure=False)
         is_one_role = len({one.text for one in names}) == 1 and role.startswith("postgresql")
         review.expect_same("patroni-login", passwords, sure=is_one_role and needs_password and all(passwords))
+        for name, password in zip(names, passwords, strict=True) if is_one_role and needs_password else ():
+            if name and not password and password.is_certain:
+                review.add("patroni-no-password", password)
+    for file in (one for one in files if not one["restapi.allowlist_include_members"].is_on):
+        with suppress(ValueError):  # a name, which may be any address
+            allowed = [
+                ip_network(one.text, strict=False) for one in file.below("restapi.allowlist").entries.values()
+            ]
+            for node in review.nodes if allowed else ():
+                if node.name != file["name"].text and not any(
+                    ip_address(node.host) in one for one in allowed
+                ):
+                    review.add("patroni-allowlist", file["restapi.allowlist"], host=node.host)
     programs = [one["postgresql.bin_dir"] for one in files]
     versions = [replace(one, value=found) for one in programs if (found := version_in(one.text))]
     review.expect_same("patroni-version", versions)

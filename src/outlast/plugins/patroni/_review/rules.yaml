@@ -152,6 +152,30 @@ rules:
     summary: maximum_lag_on_failover is {value} bytes
     consequence: A failover can lose that much WAL.
     correction: Use the default, 1048576.
+  patroni-lag-unit:
+    severity: warning
+    in: patroni
+    when: {maximum_lag_on_failover: '\d+ *[kmg]b?'}
+    summary: "{key} is {value}"
+    consequence: Patroni accepts no unit here, and uses 1048576 instead.
+    correction: Give the value in bytes.
+  patroni-sync-lag:
+    severity: warning
+    in: patroni
+    when: {maximum_lag_on_syncnode: '[1-9]\d{0,3}', sync: "on"}
+    summary: "{key} is only {value} bytes"
+    consequence: Under load, Patroni keeps replacing the synchronous standby.
+    correction: Remove the setting.
+  patroni-no-password:
+    severity: warning
+    summary: "{key} is not set, but pg_hba asks for a password"
+    consequence: This node cannot log in to the others, unless the password comes from elsewhere.
+    correction: Set the password.
+  patroni-allowlist:
+    severity: warning
+    summary: restapi.allowlist does not include {host}
+    consequence: That node's requests for failsafe_mode or a switchover are refused.
+    correction: List every node.
   patroni-pre-promote:
     severity: error
     in: patroni
@@ -322,6 +346,27 @@ rules:
     summary: wal_keep_size is only {value}, and use_slots is off
     consequence: Even a short absence can leave a standby without the WAL that it needs.
     correction: Set use_slots to true, or raise wal_keep_size.
+  patroni-slot-ttl:
+    severity: warning
+    in: patroni
+    when: {member_slots_ttl: '[1-5]?\d *s?'}
+    summary: "{key} is only {value}"
+    consequence: A standby that is briefly away loses its slot, and may never catch up.
+    correction: Remove the setting.
+  patroni-slow-clone:
+    severity: warning
+    in: patroni
+    when: {postgresql.basebackup: '.*max-rate\W+(\d{1,4}k?|\dm)\b.*'}
+    summary: basebackup has a max-rate below 10 MB/s
+    consequence: Cloning a node can take hours.
+    correction: Raise max-rate.
+  patroni-timeline:
+    severity: warning
+    in: patroni
+    when: {postgresql.recovery_conf.recovery_target_timeline: '!|latest'}
+    summary: "{key} is {value}"
+    consequence: A standby must follow each new primary, so Patroni ignores it.
+    correction: Remove the setting.
   patroni-no-basebackup:
     severity: warning
     in: patroni
@@ -367,6 +412,33 @@ rules:
     summary: "{key} names a port on which etcd at {host} does not listen for clients"
     consequence: Patroni cannot connect to that endpoint.
     correction: Use the port in that member's listen-client-urls.
+  dcs-peer-port:
+    severity: warning
+    summary: "{key} names a port that the members of a DCS usually keep for each other"
+    consequence: Patroni needs the port for clients.
+    correction: Use that port. The default is 2379 for etcd, 8500 for Consul and 2181 for ZooKeeper.
+  consul-bootstrap:
+    severity: warning
+    summary: "{key} is 1, although there are several servers"
+    consequence: Each such server can elect itself and form a separate cluster.
+    correction: Set it to the number of servers.
+  etcd-peer-url:
+    severity: error
+    summary: "{key} does not have the scheme and port of this member's URL in the initial cluster"
+    consequence: This member cannot join.
+    correction: Make the two agree.
+  etcd-small-quota:
+    severity: warning
+    in: etcd
+    when: {quota-backend-bytes: '[1-9]\d{0,7}'}
+    summary: "{key} is only {value}"
+    consequence: Once etcd reaches that size it refuses writes, and no node can become the leader.
+    correction: Remove the setting.
+  dcs-protocol:
+    severity: warning
+    summary: Patroni connects with {scheme}, which etcd at {host} does not offer to clients
+    consequence: Patroni cannot connect to that member.
+    correction: Use the same protocol in both files.
   dcs-v2:
     severity: warning
     rollout: ""

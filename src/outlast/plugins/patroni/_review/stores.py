@@ -33,6 +33,10 @@ def check_store(review: FileReview, files: Sequence[FileSettings]) -> None:
         if len(own) == most:  # a shorter list may date from before a member was added
             _check_quorum(review, at, own, sure=most >= len(hosts))
     for at, listed in lists:
+        if {host_and_port(one)[1] for one in listed} & {2380, 8300, 8301, 2888, 3888} and at.path[
+            0
+        ] != "raft":
+            review.add("dcs-peer-port", at)
         is_local = {review.machine(one) for one in listed} <= {
             "localhost",
             *(one.host for one in review.nodes if at.path[0] == "consul"),
@@ -54,6 +58,14 @@ def check_store(review: FileReview, files: Sequence[FileSettings]) -> None:
         ports = {None, *(host_and_port(one)[1] for one in words_of(listen.text))}
         if host in hosts and review.excludes(listen.text, host):
             review.add("etcd-listen", listen, sure=review.machine(listen.text) == "localhost", host=host)
+        for one, name in stores.items() if host in hosts and "://" in listen.text else ():
+            protocol = one[f"{name}.protocol"]
+            if (
+                "://" not in one[name].text
+                and f"{protocol.word or 'http'}://" not in listen.text
+                and protocol.is_certain
+            ):
+                review.add("dcs-protocol", protocol, scheme=protocol.word or "http", host=host)
         for at, listed in lists if listen and host else ():
             if any(review.machine(one) == host and host_and_port(one)[1] not in ports for one in listed):
                 review.add("dcs-port", at, host=host)
@@ -67,6 +79,8 @@ def _members(review: FileReview, program: str) -> list[tuple[FileSetting, list[s
             found.append((at, [review.machine(url) for url in _peers(file).values()]))
         elif program == "consul" and (at := file["bootstrap-expect"]):
             servers = sum(one["server"].is_on for one in review.files if one.root.kind == "consul")
+            if at.number(0) == 1 < servers:
+                review.add("consul-bootstrap", at)
             found.append((replace(at, is_certain=False), [""] * min(max(at.number(3), servers), 9)))
         elif voters := [one for one in file.below("server").entries.values() if "observer" not in one.text]:
             found.append((voters[0], [review.machine(one.text.partition(":")[0]) for one in voters]))
@@ -116,7 +130,12 @@ def check_etcd(review: FileReview) -> None:
                     host=host,
                 )
         if not 5 * file["heartbeat-interval"].number(100) <= election.number(1000) <= 50_000:
-            review.add("etcd-timing", election or file["heartbeat-interval"])
+            is_known = "$" not in election.text + file["heartbeat-interval"].text
+            review.add("etcd-timing", election or file["heartbeat-interval"], sure=is_known)
+        url = re.fullmatch(r"(https?://)[\w.-]+(:\d+)", peers.get(name.text, ""))
+        for key in ("initial-advertise-peer-urls", "listen-peer-urls"):
+            if url and file[key] and not re.search(rf"[$%{{]|{url[1]}[^,]*{url[2]}\b", file[key].text):
+                review.add("etcd-peer-url", file[key], sure="advertise" in key)  # a port may be forwarded
     founders = [one for one in files if _peers(one) and one["initial-cluster-state"].word != "existing"]
     review.expect_unique("duplicate-identity", [one["name"] for one in founders])
     review.expect_same("etcd-differs", [one["initial-cluster-token"] for one in founders], "etcd-cluster")

@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.plugins.postgres._review.model import FileReview, FileSettings, ReviewedNode
 from outlast.plugins.postgres._review.servers import check_server
+from outlast.plugins.postgres.importers.draft import is_address
 
 _VITAL: Final = (
     *("failover_command", "follow_primary_command", "health_check_period", "health_check_user"),
@@ -40,6 +41,20 @@ def check(review: FileReview) -> None:
             own_checks=own_checks,
             two_watchdogs=watchdogs == 2,
         )
+        if promotes and re.match("(?!.*%[Hm]).*%", file["failover_command"].text):
+            review.add("pgpool-no-successor", file["failover_command"])
+        retries, delay = file["health_check_max_retries"], file["health_check_retry_delay"]
+        if (seconds := retries.number(0) * delay.number(1)) >= 60:
+            review.add(
+                "pgpool-slow-retries", max(retries, delay, key=lambda one: one.number(0)), seconds=seconds
+            )
+        beats = {
+            review.machine(file[f"heartbeat_hostname{one}"].text)
+            for one in _numbers(file, "heartbeat_hostname")
+        }
+        for number in _numbers(file, "hostname") if beats and file["use_watchdog"].is_on else ():
+            if review.machine(member := file[f"hostname{number}"].text) not in beats:
+                review.add("pgpool-heartbeat", file[f"heartbeat_hostname{number}"], host=member)
         hosts = {number: review.machine(file[f"backend_hostname{number}"].text) for number in backends}
         endpoints = [
             replace(
@@ -56,8 +71,12 @@ def check(review: FileReview) -> None:
         if len(backends) < review.node_count:
             review.add("pgpool-missing-backend", file["backend_hostname0"], count=len(backends))
     if all(one["use_watchdog"].is_on for one in files):
+        review.expect_unique("duplicate-identity", [one.root for one in review.of("pgpool_node_id")])
         for key in sorted({key for one in files for key in one.entries}):
-            if re.fullmatch(r"backend_(hostname|port)\d+|delegate_ip|wd_authkey", key):
+            if re.fullmatch(r"backend_hostname\d+", key):  # two names may mean one host
+                copies = [replace(one[key], value=review.machine(one[key].text)) for one in files]
+                review.expect_same("pgpool-differs", copies, sure=all(is_address(one.text) for one in copies))
+            elif re.fullmatch(r"backend_port\d+|delegate_ip|wd_authkey", key):
                 review.expect_same("pgpool-differs", [one[key] for one in files], "5432" * ("port" in key))
     for number in _numbers(files[0], "backend_hostname") if files and is_manager else ():
         name, port = (
@@ -76,4 +95,5 @@ def check(review: FileReview) -> None:
                 hba=hba,
                 logins=logins,
             ),
+            files[0][f"backend_port{number}"],
         )

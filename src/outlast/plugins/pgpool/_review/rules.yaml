@@ -96,6 +96,49 @@ rules:
     summary: failover_require_consensus is off
     consequence: One Pgpool-II that cannot reach a healthy primary starts a failover.
     correction: Set it to on.
+  pgpool-repeated-votes:
+    severity: warning
+    in: pgpool
+    when: {allow_multiple_failover_requests_from_node: on|1, use_watchdog: on|1}
+    summary: "{key} is on"
+    consequence: One Pgpool-II that cannot reach a healthy primary starts a failover.
+    correction: Set it to off.
+  pgpool-no-successor:
+    severity: warning
+    summary: failover_command passes neither %H nor %m
+    consequence: The command is not told which standby to promote.
+    correction: Pass %H, unless the script chooses a standby itself.
+  pgpool-mode:
+    severity: warning
+    in: pgpool
+    when: {backend_clustering_mode: "raw|native_replication|snapshot_isolation", backend_hostname1: .+}
+    summary: backend_clustering_mode is {value}
+    consequence: In this mode, Pgpool-II does not look for the primary, so writes can go to a standby.
+    correction: If the servers use streaming replication, set it to streaming_replication.
+  pgpool-slow-retries:
+    severity: warning
+    summary: health_check_max_retries and health_check_retry_delay add up to {seconds} s
+    consequence: A failover can wait that long.
+    correction: Lower them to fit the downtime that you can accept.
+  pgpool-slow-watchdog:
+    severity: warning
+    in: pgpool
+    when: {wd_heartbeat_deadtime: '[6-9]\d|\d{3,}', use_watchdog: on|1}
+    summary: "{key} is {value}"
+    consequence: The virtual address can stay with a dead host for that many seconds.
+    correction: Set it to 30 or less.
+  pgpool-no-role-check:
+    severity: warning
+    in: pgpool
+    when: {sr_check_user: "|nobody", promotes: "on"}
+    summary: "{key} is {value}"
+    consequence: Pgpool-II needs this login to find the primary.
+    correction: Name a role that belongs to pg_monitor.
+  pgpool-heartbeat:
+    severity: warning
+    summary: No heartbeat_hostname names {host}
+    consequence: Unless it is listed under another address, that member gets no heartbeats.
+    correction: List every member.
   pgpool-differs:
     severity: error
     across: true

@@ -124,6 +124,14 @@ class FileSettings:
         }
         return replace(self, root=self[key], entries=inner)
 
+    def find(self, pattern: str) -> list[FileSetting]:
+        """Return a pattern's group wherever it matches in the file's lines, outside comments."""
+        return [
+            replace(self.root, line=number, value=found)
+            for number, line in enumerate(self.text.split("\n"), start=1)
+            for found in re.findall(pattern, re.sub(r"(?<!\S)#.*|^\s*[;!].*", "", line))
+        ]
+
     def under(self, other: FileSettings) -> FileSettings:
         """Return these settings, overridden by others."""
         return replace(self, entries=self.entries | other.entries)
@@ -246,11 +254,14 @@ class FileReview:
             if re.fullmatch(r"[\w.:-]+", one.text) and (first := seen.setdefault(one.text, one)) is not one:
                 self.add(name, one, other=f"{first.file}:{first.line}")
 
-    def check_spelling(self, settings: FileSettings, known: Sequence[str]) -> None:
+    def check_spelling(
+        self, settings: FileSettings, known: Sequence[str], rule: str = "misspelt-key", *, sure: bool = True
+    ) -> None:
         """Report the keys that are at most two letters away from a known key that is missing."""
+        names = {one.lower().replace("-", "_"): one for one in known}
         for key, one in settings.entries.items():
-            right = closest(key, known) if key not in known else ""
+            right = names.get(closest(key, names)) if key not in known else ""
             if right and not settings[right] and abs(len(key) - len(right)) < 2 and not key[-1].isdigit():
                 letters, wanted = Counter(key), Counter(right)
                 if (letters - wanted).total() + (wanted - letters).total() <= 2:
-                    self.add("misspelt-key", one, one.renamed(right), right=right)
+                    self.add(rule, one, one.renamed(right), sure=sure, right=right)

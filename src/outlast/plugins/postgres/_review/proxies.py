@@ -20,14 +20,30 @@ from outlast.plugins.postgres.importers.haproxy_file import (
     WRITE_PATHS,
     Section,
     Server,
+    _options,
     read_sections,
 )
 
 _LINE_END: Final = r"(?=\s*(#|$))"
+_SECONDS: Final = {"us": 1e-6, "ms": 0.001, "": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
+_HAPROXY_WORDS: Final = (
+    *("server", "default-server", "default_backend", "option", "httpchk", "http-check", "expect", "timeout"),
+    *("connect", "client", "check", "inter", "fastinter", "on-marked-down", "shutdown-sessions"),
+)
+_KEEPALIVED_WORDS: Final = (
+    *("interface", "virtual_router_id", "priority", "advert_int", "virtual_ipaddress", "track_script"),
+    *("unicast_peer", "nopreempt"),
+)
 
 
 def _at(place: At, value: str | None = None) -> FileSetting:
     return FileSetting("haproxy", place.file, place.line, (place.key,), value)
+
+
+def _seconds(time: str) -> float:
+    """Return a time of HAProxy, or 0 if it is not one."""
+    found = re.fullmatch("([0-9]{1,12})([a-z]*)", time)
+    return int(found[1]) * _SECONDS.get(found[2], 0) if found else 0
 
 
 def check_proxies(review: FileReview) -> None:
@@ -44,10 +60,13 @@ def check_proxies(review: FileReview) -> None:
     _check_keepalived(review)
 
 
-def _asks_for_primary(backend: Section) -> bool:
+def _asks_for_primary(review: FileReview, backend: Section) -> bool:
     """Patroni looks for these words anywhere in the path."""
-    return backend.path is not None and (
-        not backend.endpoint or any(one in backend.endpoint for one in WRITE_PATHS)
+    is_standby = any("standby_cluster" in one.text for one in review.files)
+    return (
+        backend.path is not None
+        and ("standby" not in backend.endpoint or is_standby)
+        and (not backend.endpoint or any(one in backend.endpoint for one in WRITE_PATHS))
     )
 
 
@@ -63,13 +82,22 @@ def _check_haproxy(review: FileReview, sections: Sequence[Section]) -> None:
             review.add("haproxy-no-backend", _at(line.at), sure=len(review.of("haproxy")) == 1)
     binds = [
         _at(one.at, re.sub(r"^(\*|0\.0\.0\.0):", ":", one.words[1]))
-        for one in lines
-        if one.words[0] == "bind"
+        for section in sections
+        for one in section.all("bind")
+        if one.words[1:]
+        and not section.last("disabled")
+        and not {"interface", "namespace", "thread", "process"} & {*one.words}
     ]
     review.expect_unique("haproxy-shared-port", binds)
     backends = [one for one in sections if one.servers and one.leads_to in ("postgresql", "pooler")]
-    writers = [one for one in backends if _asks_for_primary(one) and not one.is_inverted]
+    writers = [one for one in backends if _asks_for_primary(review, one) and not one.is_inverted]
+    targets = {one.words[1] for one in lines if one.words[0] in ("default_backend", "use_backend")}
     for backend in backends:
+        _check_lines(review, backend)
+        if writers == [backend] and not backend.last("bind") and backend.name not in targets:
+            routes = [one for one in lines if one.words[0] == "default_backend"]
+            at = routes[0].at if len(routes) == 1 else backend.at
+            review.add("haproxy-unreachable", _at(at), backend=backend.name)
         review.expect_unique("haproxy-server-name", [_at(one.at, one.name) for one in backend.servers])
         if (mode := backend.last("mode")) and mode.words[-1] == "http":
             edit = _at(mode.at).substitute("http", "tcp") if mode in backend.lines else None
@@ -84,6 +112,35 @@ def _check_haproxy(review: FileReview, sections: Sequence[Section]) -> None:
             _check_members(review, backend, listed, sure=is_main)
             for server, node in listed:
                 _check_server(review, backend, server, node)
+        elif is_named and backend.check and backend.asks_patroni:
+            review.add(
+                "haproxy-misnamed", _at(backend.check.at), backend=backend.name, path=shown(backend.path)
+            )
+
+
+def _check_lines(review: FileReview, backend: Section) -> None:
+    """Check a backend's spelling, addresses and limits."""
+    binds = list(backend.all("bind"))
+    if {review.machine("".join(one.words[1:2])) for one in binds} == {"localhost"} and not review.of(
+        "pgbouncer"
+    ):
+        review.add("haproxy-local", _at(binds[0].at), backend=backend.name)
+    for line in backend.all():
+        words = [*line.words[: 2 if line.words[0] in ("option", "timeout", "http-check") else 1]]
+        if start := {"server": 3, "default-server": 1}.get(line.words[0]):
+            options = _options(line, start)
+            words += [*options, *options.get("on-marked-down", ())[:1]]
+        entries = {word: replace(_at(line.at, word), path=(word,)) for word in words}
+        review.check_spelling(FileSettings(_at(line.at), entries), _HAPROXY_WORDS, "haproxy-keyword")
+        if few := re.search(r"\bmaxconn ([1-9])\b", " ".join(line.words)):
+            review.add("haproxy-few-connections", _at(line.at, few[1]))
+    for name in ("connect", "check", "client", "server"):
+        if timeout := backend.last("timeout", name):
+            seconds, is_idle = _seconds(timeout.words[-1]), name in ("client", "server")
+            if 0 < seconds < (10 if is_idle else 0.1) and not (is_idle and backend.last("timeout", "tunnel")):
+                review.add("haproxy-short-timeout", _at(timeout.at), seconds=f"{seconds:g}")
+            elif seconds >= 60 and not is_idle:
+                review.add("haproxy-long-timeout", _at(timeout.at), seconds=f"{seconds:g}")
 
 
 def _node_of(review: FileReview, server: Server) -> ReviewedNode | None:
@@ -108,7 +165,7 @@ def _check_health_check(review: FileReview, backend: Section, *, sure: bool) -> 
             edit = at.substitute("$", "\n    option httpchk GET /primary") if is_ready else None
             sure = sure and (is_ready or backend.leads_to == "postgresql")
             review.add("haproxy-no-role-check", at, edit, sure=sure, backend=backend.name)
-    elif backend.asks_patroni and not _asks_for_primary(backend):
+    elif backend.asks_patroni and not _asks_for_primary(review, backend):
         edit = at.substitute(re.escape(backend.path), "/primary")
         sure = (
             sure
@@ -116,14 +173,35 @@ def _check_health_check(review: FileReview, backend: Section, *, sure: bool) -> 
             and (not expect or expect.words[1:] == ["expect", "status", "200"])
         )
         review.add("haproxy-endpoint", at, edit, sure=sure, backend=backend.name, path=shown(backend.path))
+    elif backend.asks_patroni and expect and _is_wrong_status(" ".join(expect.words[2:])):
+        edit = _at(expect.at).substitute(r"(!\s+)?r?status\s+\S+", "status 200")
+        review.add("haproxy-status", _at(expect.at), edit, sure=sure)
     elif (
         backend.asks_patroni
         and expect
-        and re.fullmatch(r"status (?!200)\d+|status .*503.*", " ".join(expect.words[2:]))
+        and re.match("r?string (?!.*(primary|master))", " ".join(expect.words[2:]))
     ):
-        review.add(
-            "haproxy-status", _at(expect.at), _at(expect.at).substitute(r"\d[\d,-]*", "200"), sure=sure
-        )
+        review.add("haproxy-any-role", _at(expect.at))
+
+
+def _is_wrong_status(expected: str) -> bool:
+    """Return whether ``http-check expect`` certainly refuses the primary's 200 or accepts a standby's 503."""
+    if not (found := re.fullmatch(r"(! )?(?:status ([0-9,-]{1,99})|rstatus ([^\s:{]{1,30}))", expected)):
+        return False
+    spans = re.findall(r"(\d+)(?:-(\d+))?", found[2] or "")
+    try:
+        matched = [
+            code
+            for code in (200, 503)
+            if (
+                re.search(found[3], str(code))
+                if found[3]
+                else any(int(low) <= code <= int(high or low) for low, high in spans)
+            )
+        ]
+    except re.error:
+        return False
+    return matched != [503 if found[1] else 200]
 
 
 def _check_members(
@@ -170,24 +248,31 @@ def _server_like(model: ReviewedNode, server: Server, node: ReviewedNode) -> Edi
 
 def _check_server(review: FileReview, backend: Section, server: Server, node: ReviewedNode | None) -> None:
     at, options = _at(server.at), server.options
-    if not {"check", "track", "agent-check"} & options.keys():
-        edit = at.substitute(_LINE_END, " check")
+    is_off = "no-check" in options and options["no-check"][1] == server.at
+    if not {"track", "agent-check"} & options.keys() and (is_off or "check" not in options):
+        edit = at.substitute(r"\sno-check(?!\S)" if is_off else _LINE_END, " check")
         review.add("haproxy-unchecked", at, edit, sure=backend.path is not None and len(backend.servers) > 1)
     elif server.option("on-marked-down") != "shutdown-sessions":
         review.add(
             "haproxy-sessions", _at((backend.last("default-server") or backend).at), backend=backend.name
         )
-    if inter := re.fullmatch(
-        r"([0-9]{1,9})(ms|s|m|)", server.option("fastinter") or server.option("inter") or "2s"
-    ):
-        count = max(_at(server.at, server.option(key)).number(3) for key in ("fall", "rise"))
-        if (seconds := count * int(inter[1]) * {"s": 1, "m": 60}.get(inter[2], 0.001)) >= 30:
-            place = next(options[key][1] for key in ("fastinter", "inter", "fall", "rise") if key in options)
+    for first, count, usual in (("inter", "fall", 3), ("downinter", "rise", 2)):
+        # fastinter applies only after the first check that sees the change.
+        wait, step = (
+            _seconds(server.option(key) or server.option("inter") or "2s") for key in (first, "fastinter")
+        )
+        if (seconds := wait + step * (_at(server.at, server.option(count)).number(usual) - 1)) >= 30:
+            place = next(options[key][1] for key in (first, "inter", "fastinter", count) if key in options)
             review.add("haproxy-slow-check", _at(place), seconds=f"{seconds:g}")
+            break
     if node is None or not node.may_lead:
         return
     if ("disabled" in options and "enabled" not in options) or server.option("weight") == "0":
         review.add("haproxy-disabled", at, at.substitute(r"\s+(disabled|weight\s+0)\b", ""))
+    for option in (one for one in options if one.startswith("send-proxy") and f"no-{one}" not in options):
+        if server.port == node.port:
+            line = _at(options[option][1])
+            review.add("haproxy-protocol", line, line.substitute(r"\s+send-proxy\S*", ""), option=option)
     poolers = {one["pgbouncer.listen_port"].number(6432) for one in review.of("pgbouncer")}
     if node.port and server.port not in (None, node.port, *poolers) and (poolers or not server.is_pooler):
         edit = at.substitute(rf":{server.port}\b", f":{node.port}")
@@ -226,7 +311,13 @@ def _check_pgbouncer(review: FileReview, file: FileSettings) -> None:
     for one in file.below("databases").entries.values():
         options = connection_options(one.text)
         target = review.machine(options.get("host", "")), options.get("port", "5432")
+        if re.search(r"synchronous_commit\W+(to\W+)?(off|local)", one.word):
+            review.add("pgbouncer-commit", one)
         for node in review.nodes:
+            is_local = target[0] == "localhost" and file.host and node.parameters.host == file.host
+            is_proxied = re.search(rf"bind .*:{re.escape(target[1])}\b", review.on(file.host, "haproxy").text)
+            if is_local and node.port and target[1] != str(node.port) and not is_proxied:
+                review.add("pgbouncer-port", one, node=node.name, port=node.port)
             is_own = is_beside_each and node.parameters.host == file.host
             if node.host not in ("", "localhost") and target == (node.host, str(node.port)) and not is_own:
                 review.add("pgbouncer-fixed-host", one, node=node.name)
@@ -238,9 +329,9 @@ def _blocks(file: FileSettings, keyword: str) -> Iterator[FileSettings]:
     for block in re.finditer(rf"\b{keyword}\s+([^\s{{]+)\s*\{{((?:[^{{}}]|\{{[^{{}}]*\}})*)", code):
         root = replace(file.root, line=code.count("\n", 0, block.start()) + 1, value=block[1])
         found = FileSettings(root)
-        for one in re.finditer(r"(?m)^[ \t]*(\w+)(?=\s*\{([^}]*)|(.*))", block[2]):
+        for one in re.finditer(r"(?m)^[ \t]*(\w+)(?=\s*\{\s*([^}]*)|(.*))", block[2]):
             line, value = (
-                code.count("\n", 0, block.start(2) + one.start()) + 1,
+                code.count("\n", 0, block.start(2) + max(one.start(), one.start(2))) + 1,
                 (one[2] or one[3] or "").strip(),
             )
             value = value.strip('"')[:8] if one[1] == "auth_pass" else value  # keepalived ignores the rest
@@ -253,14 +344,22 @@ def _check_keepalived(review: FileReview) -> None:
     addresses = {one: re.findall(r"\d+(?:\.\d+){3}", one["virtual_ipaddress"].text) for one in instances}
     for one, file in instances.items():
         review.apply("keepalived", one)
+        review.check_spelling(one, _KEEPALIVED_WORDS, sure=False)
         peers = [other for other in instances if set(addresses[other]) & set(addresses[one])]
         if len(peers) == 1 and review.of("keepalived")[1:]:
             review.add("keepalived-alone", one["virtual_ipaddress"])
         review.expect_same("keepalived-router", [peer["virtual_router_id"] for peer in peers])
         for key, default in (("auth_pass", ""), ("advert_int", "1")):
             is_v2 = not re.search(r"version\s+3|vrrp_strict", file.text)
-            review.expect_same("keepalived-differs", [peer[key] for peer in peers], default, sure=is_v2)
+            copies = [replace(peer[key], value=peer[key].text.removesuffix(".0")) for peer in peers]
+            review.expect_same("keepalived-differs", copies, default, sure=is_v2)
         scripts = {script.root.text: script for script in _blocks(file, "vrrp_script")}
+        for script in scripts.values():
+            review.apply("vrrp-script", script)
+        for peer in (peer for peer in peers if peer is not one and one["unicast_peer"]):
+            host = review.machine(peer["unicast_src_ip"].text or instances[peer].host)
+            if is_address(host) and host not in map(review.machine, one["unicast_peer"].text.split()):
+                review.add("keepalived-peer", one["unicast_peer"], host=host)
         others = [peer["priority"].number(100) for peer in peers if peer is not one]
         for name in re.findall(r"(?m)^\s*(\S+)\s*$", one["track_script"].text):
             if name not in scripts:

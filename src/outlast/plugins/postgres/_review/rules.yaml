@@ -59,7 +59,7 @@ rules:
   server-port:
     severity: warning
     restart: true
-    summary: port is {value}, but the manager connects to port {port}
+    summary: PostgreSQL listens on port {listening}, but its manager connects to port {port}
     consequence: The manager cannot reach this server, unless something forwards that port.
     correction: Use the same port in both files.
   fsync:
@@ -233,6 +233,27 @@ rules:
     summary: wal_receiver_timeout is {value}
     consequence: A standby can wait on a dead connection for minutes.
     correction: Set it to 60s or less.
+  short-sender-timeout: &unitless
+    severity: warning
+    in: postgresql
+    when: {wal_sender_timeout: &short '[1-9]\d{0,2}'}
+    summary: "{key} is only {value} ms"
+    consequence: Replication connections break again and again.
+    correction: Give the value a unit, such as 10s.
+  short-receiver-timeout:
+    <<: *unitless
+    when: {wal_receiver_timeout: *short}
+  standby-limit:
+    severity: warning
+    restart: true
+    summary: "{key} is lower on {low} than on {high}"
+    consequence: "{low} cannot run as a standby of {high}."
+    correction: Use the same value on all nodes.
+  unknown-sync-standby:
+    severity: warning
+    summary: synchronous_standby_names has {names}, which no node is called
+    consequence: Commits block if too few standbys have a listed application_name.
+    correction: List the nodes' names.
   delayed-standby:
     severity: warning
     in: postgresql
@@ -248,6 +269,45 @@ rules:
     summary: recovery_target_timeline is {value}
     consequence: This standby does not follow a new primary.
     correction: Set it to latest.
+  few-connections:
+    severity: warning
+    in: postgresql
+    when: {max_connections: '1?\d'}
+    restart: true
+    summary: "{key} is only {value}"
+    consequence: Clients can use up all connections. Patroni ignores a value below 25.
+    correction: Raise it.
+  short-statement-timeout:
+    severity: warning
+    in: postgresql
+    when: {statement_timeout: *short}
+    summary: "{key} is only {value} ms"
+    consequence: Ordinary statements are cancelled.
+    correction: Give the value a unit, such as 30s.
+  rare-checkpoints:
+    severity: warning
+    in: postgresql
+    when: {checkpoint_timeout: '\d+ *[hd]|([6-9]\d|\d{3,}) *min'}
+    summary: "{key} is {value}"
+    consequence: Crash recovery can take long, and delays a restart or a rewind.
+    correction: Set it to 30min or less.
+  slow-wal-retry:
+    severity: warning
+    in: postgresql
+    when: {wal_retrieve_retry_interval: '\d+ *(min|h|d)|([3-9]\d|\d{3,}) *s'}
+    summary: "{key} is {value}"
+    consequence: A standby can wait that long before it connects again.
+    correction: Remove the setting.
+  damage-ignored: &damage
+    severity: warning
+    in: postgresql
+    when: {zero_damaged_pages: on|1}
+    summary: "{key} is on"
+    consequence: Damaged pages raise no error, so data can be lost unnoticed.
+    correction: Remove the setting.
+  checksums-ignored:
+    <<: *damage
+    when: {ignore_checksum_failure: on|1}
   read-only:
     severity: warning
     in: postgresql
@@ -298,6 +358,11 @@ rules:
     summary: This pg_hba rule is for hostssl, but no file turns ssl on
     consequence: Without TLS, the rule never matches.
     correction: Turn ssl on.
+  hba-needs-scram:
+    severity: warning
+    summary: password_encryption is md5, but pg_hba requires scram-sha-256
+    consequence: A role whose password is set from now on cannot log in through those rules.
+    correction: Set it to scram-sha-256, and set the passwords again.
   hba-ident:
     severity: warning
     summary: This pg_hba rule uses ident for replication
@@ -394,6 +459,52 @@ rules:
     summary: The check of {key} and Patroni's restapi.certfile disagree on TLS
     consequence: The check fails even while this node is the primary.
     correction: Use check-ssl with a ca-file if the REST API has a certificate, and not otherwise.
+  haproxy-keyword:
+    severity: error
+    summary: "{key} looks like a misspelling of {right}"
+    consequence: HAProxy does not start.
+    correction: Rename it to {right}.
+  haproxy-unreachable:
+    severity: warning
+    summary: No bind, default_backend or use_backend leads to {backend}
+    consequence: Clients do not reach the primary through this file.
+    correction: Send the port for writes to {backend}.
+  haproxy-misnamed:
+    severity: warning
+    summary: "{backend} is named for writes, but its httpchk asks for {path}"
+    consequence: Its clients can reach a standby.
+    correction: Ask for /primary.
+  haproxy-protocol:
+    severity: error
+    across: true
+    summary: "{key} has {option}, but connects straight to PostgreSQL"
+    consequence: PostgreSQL does not speak the PROXY protocol, so it refuses every client.
+    correction: Remove {option}.
+  haproxy-short-timeout:
+    severity: warning
+    summary: "{key} is only {seconds} s"
+    consequence: HAProxy cuts off healthy connections. A value without a unit is in milliseconds.
+    correction: Allow a few seconds to connect and check, and more than the longest query for clients and servers.
+  haproxy-long-timeout:
+    severity: warning
+    summary: "{key} is {seconds} s"
+    consequence: HAProxy can wait that long for a server that hangs.
+    correction: Set it to a few seconds.
+  haproxy-few-connections:
+    severity: warning
+    summary: maxconn is only {value}
+    consequence: Further clients wait in a queue.
+    correction: Raise it to match PostgreSQL's max_connections.
+  haproxy-local:
+    severity: warning
+    summary: "{backend} binds only a loopback address"
+    consequence: Clients on other hosts cannot reach it.
+    correction: Bind the host's address, unless all clients are local.
+  haproxy-any-role:
+    severity: warning
+    summary: http-check expect looks for text that does not name a role
+    consequence: The status is then ignored, so a standby can pass the check.
+    correction: Expect status 200.
   haproxy-sessions:
     severity: warning
     summary: "{backend} lacks on-marked-down shutdown-sessions"
@@ -411,6 +522,16 @@ rules:
     summary: The host of the database {key} is always {node}
     consequence: Unless a script rewrites this line, clients stay with {node} after a failover.
     correction: Point it to an address that follows the primary.
+  pgbouncer-port:
+    severity: warning
+    summary: The database {key} does not use the port of {node}, {port}
+    consequence: Clients cannot connect, unless another proxy listens on that port.
+    correction: Use port {port}.
+  pgbouncer-commit:
+    severity: warning
+    summary: The database {key} lowers synchronous_commit for its sessions
+    consequence: Their commits do not wait for a standby, so a failover can lose them.
+    correction: Remove that setting.
   pgbouncer-listen:
     severity: warning
     in: pgbouncer
@@ -463,3 +584,33 @@ rules:
     summary: weight {value} does not outweigh this host's priority or nopreempt
     consequence: A failed check does not move the virtual address.
     correction: Remove weight, so that a failed check releases the address.
+  keepalived-idle-script:
+    severity: warning
+    in: vrrp-script
+    when: {script: '"?(on|(\S*/)?true|exit 0|.*\|\| *true)"?'}
+    summary: script always succeeds
+    consequence: The virtual address stays on a host whose service has failed.
+    correction: Use a script that checks the service.
+  keepalived-any-role:
+    severity: warning
+    in: vrrp-script
+    when: {script: '[^|]*(:8008/(health|liveness|readiness|patroni)|curl(?!.* (-\w*f|--fail)).*:8008)[^|]*'}
+    summary: script accepts a standby's answer from Patroni
+    consequence: The virtual address can be on a standby.
+    correction: If the address must follow the primary, ask for /primary with curl --fail.
+  keepalived-slow-script: &late
+    severity: warning
+    in: vrrp-script
+    when: {interval: &slow '[1-9]\d+'}
+    summary: "{key} is {value} s"
+    consequence: The virtual address can stay on a failed host for at least that long.
+    correction: Set it to 1 or 2.
+  keepalived-slow-advert:
+    <<: *late
+    in: keepalived
+    when: {advert_int: *slow}
+  keepalived-peer:
+    severity: warning
+    summary: unicast_peer lacks {host}
+    consequence: That host does not hear this one, so both can hold the virtual address.
+    correction: List every other host.

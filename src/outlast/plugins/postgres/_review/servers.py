@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from importlib.resources import files
+from itertools import product
 from pathlib import Path
 from typing import Any, Final
 
@@ -29,6 +30,14 @@ from outlast.plugins.postgres.servers.hba import PASSWORD_METHODS, HbaRule, _par
 
 _NUMBER: Final = re.compile(r"[-+]?(0x[\da-fA-F]+|[\d.]+([eE][-+]?\d+)?) *([kMGT]?B|[um]?s|min|h|d)?")
 _BOOLEANS: Final = ("on", "off", "of", "1", "0", "t", "f", "y", "n")
+_STANDBY_LIMITS: Final = {
+    "max_connections": 100,
+    "max_worker_processes": 8,
+    "max_wal_senders": 10,
+    "max_prepared_transactions": 0,
+    "max_locks_per_transaction": 64,
+}
+"""A standby needs at least its primary's value of each. These are the defaults."""
 _UNREADABLE: Final = re.compile(r"^\s*include|[@$<{\\]|\b(sspi|bsd)\b")
 """A pg_hba line that needs another file, line or platform, or that has a placeholder."""
 
@@ -74,8 +83,23 @@ def check_parameters(
             review.add("no-spare-sync-standby", names, sure=wanted > standbys)
 
 
-def check_server(review: FileReview, node: ReviewedNode) -> None:
-    """Add and review a server whose parameters no manager overrides."""
+def check_sync_names(review: FileReview, parameters: FileSettings, nodes: set[str]) -> None:
+    """Check that synchronous_standby_names has only the names of nodes, which are given in lower case."""
+    at = parameters["synchronous_standby_names"]
+    if unknown := set(re.findall(r"[\w.-]+", at.word.rpartition("(")[2])) - nodes:
+        review.add("unknown-sync-standby", at, names=", ".join(sorted(unknown)))
+
+
+def check_server(review: FileReview, node: ReviewedNode, address: FileSetting) -> None:
+    """Add and review a server whose parameters no manager overrides. address: where its manager has its port."""
+    for other, (key, default) in product(review.nodes, _STANDBY_LIMITS.items()):
+        for high, low in ((node, other), (other, node)):
+            if low.parameters.root.file and high.parameters[key].number(default) > low.parameters[key].number(
+                default
+            ):
+                review.add(
+                    "standby-limit", high.parameters[key] or low.parameters[key], low=low.name, high=high.name
+                )
     review.nodes.append(node)
     check_parameters(review, node.parameters)
     listen, port = node.parameters["listen_addresses"], node.parameters["port"]
@@ -84,7 +108,8 @@ def check_server(review: FileReview, node: ReviewedNode) -> None:
         edit = listen.set_to("*")  # a clone copies this file, so it cannot name one host
         review.add("listen-address", listen, edit, sure=is_local, host=node.host)
     if node.port and port.number(node.port) != node.port:
-        review.add("server-port", port, port=node.port)
+        for at in (port, address):
+            review.add("server-port", at, listening=port.text, port=node.port)
 
 
 def _rules(lines: Sequence[FileSetting]) -> Iterator[tuple[FileSetting, HbaRule]]:
@@ -126,7 +151,15 @@ def refusal(
         return None
     alike = [(at, rule) for at, rule in rules if (REPLICATION in rule.databases) == (login[0] == REPLICATION)]
     models = [one for one in alike if not _is_local(one[1]) and one[1].method in PASSWORD_METHODS]
-    place = (models or alike or rules)[0][0]
+    remote = [one for one in rules if one[1].kind != "local"]
+    own = [one for one in remote if login[1] in one[1].users and not _is_local(one[1])]
+    # A rule that admits no node is the likeliest to have been meant for this one.
+    idle = [
+        one
+        for one in models
+        if all(_matches(review, one[1], login, peer.host) is False for peer in review.nodes)
+    ]
+    place = (idle or models or own or [one for one in alike if one in remote] or remote or rules)[0][0]
     for at, rule in rules:
         matches = _matches(review, rule, login, host)
         if rule.method != "reject" and matches is not False:
@@ -168,6 +201,8 @@ def check_logins(review: FileReview) -> None:
     for node in review.nodes:
         check_hba(review, node.hba)
         for at, rule in _rules(node.hba):
+            if rule.method == "scram-sha-256" and node.parameters["password_encryption"].word == "md5":
+                review.add("hba-needs-scram", node.parameters["password_encryption"])
             if rule.kind == "hostssl" and not node.parameters["ssl"].is_on:
                 review.add("hba-needs-tls", at)
             elif rule.method == "ident" and REPLICATION in rule.databases and not _is_local(rule):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import Final
 
 from outlast.plugins.postgres._review.model import FileReview, ReviewedNode
-from outlast.plugins.postgres._review.servers import check_server
+from outlast.plugins.postgres._review.servers import check_server, check_sync_names
 from outlast.plugins.postgres.importers.conf_file import connection_options
 
 _VITAL: Final = (
@@ -24,6 +25,10 @@ def check(review: FileReview) -> None:
     is_complete = review.node_count == len(files) > 1
     for file in files:
         review.check_spelling(file, _VITAL)
+        for command in file.entries.values():
+            if re.match(r"(\S*/)?systemctl (?!.*--user)", command.text):
+                review.add("repmgr-no-sudo", command)
+    endpoints = []
     for file in data:
         options, parameters = connection_options(file["conninfo"].text), review.on(file.host, "postgresql")
         user, host = options.get("user", ""), review.machine(options.get("host", ""))
@@ -66,6 +71,16 @@ def check(review: FileReview) -> None:
                 logins=logins,
                 may_lead=file in able,
             ),
+            file["conninfo"],
         )
+        if file["data_directory"] and parameters["data_directory"]:
+            review.expect_same(
+                "repmgr-data-directory", [parameters["data_directory"], file["data_directory"]]
+            )
+        if host not in ("", "localhost"):
+            endpoints.append(replace(file["conninfo"], value=f"{host}:{port}"))
+        if is_complete:
+            check_sync_names(review, parameters, {one["node_name"].word for one in files})
+    review.expect_unique("repmgr-shared-address", endpoints)
     for key in ("node_id", "node_name"):
         review.expect_unique("duplicate-identity", [one[key] for one in files])

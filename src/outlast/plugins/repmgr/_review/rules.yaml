@@ -40,6 +40,50 @@ rules:
     summary: follow_command does nothing
     consequence: This node does not follow a new primary.
     correction: Set it to a command that runs repmgr standby follow --upstream-node-id=%n.
+  repmgr-follow-promotes:
+    severity: error
+    in: repmgr
+    when: {follow_command: "[^;&|]*standby promote[^;&|]*", failover: automatic}
+    summary: follow_command runs standby promote
+    consequence: This node does not follow a new primary, and can become a second one.
+    correction: Run repmgr standby follow --upstream-node-id=%n.
+  repmgr-other-promote:
+    severity: warning
+    in: repmgr
+    when: {promote_command: "[^;&|]*(standby follow|pg_ctl|pg_promote)[^;&|]*", failover: automatic}
+    summary: promote_command does not run repmgr standby promote
+    consequence: repmgr does not record a new primary, so the other nodes may not follow it.
+    correction: Set it to a command that runs repmgr standby promote.
+  repmgr-validation:
+    severity: error
+    in: repmgr
+    when: {failover_validation_command: 'off|\S*/false|exit [1-9]', failover: automatic, priority: "!0"}
+    summary: failover_validation_command always fails
+    consequence: If this node wins an election, it is not promoted.
+    correction: Correct or remove the command.
+  repmgr-no-sudo:
+    severity: warning
+    summary: "{key} runs systemctl without sudo"
+    consequence: repmgr does not run as root, so the command fails unless polkit allows it.
+    correction: Put sudo in front, and allow the command in sudoers.
+  repmgr-hasty:
+    severity: warning
+    in: repmgr
+    when: {reconnect_attempts: "0|1", failover: automatic}
+    summary: reconnect_attempts is only {value}
+    consequence: A brief interruption starts a failover.
+    correction: Set it to 3 or more.
+  repmgr-data-directory:
+    severity: warning
+    summary: data_directory differs from that in {other}
+    consequence: Unless one is a link to the other, repmgr cannot clone or rejoin this node.
+    correction: Use the same directory in both files.
+  repmgr-shared-address:
+    severity: error
+    across: true
+    summary: conninfo has the same host and port as in {other}
+    consequence: Connections that are meant for one node reach the other.
+    correction: Use each node's own address.
   repmgr-follow-target:
     severity: warning
     in: repmgr

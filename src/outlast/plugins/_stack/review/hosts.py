@@ -1,0 +1,76 @@
+"""Compares each file with the rest of its host, and with its copies on other hosts."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Final
+
+from outlast.plugins._stack.model import StackHost
+from outlast.plugins.postgres._review.model import FileReview, FileSetting, FileSettings
+from outlast.plugins.postgres._review.proxies import _blocks
+
+_OWN_LINE: Final = re.compile(r"(?i)(state|(wd_)?priority|\S*initial.cluster\S*)\b|[- ]*[\d.:]+$")
+"""A line in which hosts are expected to differ."""
+_DIFFERENCES_MAX: Final = 20
+"""Files that differ in more lines are not copies of each other."""
+
+
+def check_host(review: FileReview, host: StackHost) -> None:
+    """Check the scripts, interfaces and addresses that a host's files name."""
+    scripts = [path for path, file in host.files.items() if file.origin and file.content.startswith(b"#!")]
+    for file in (one for one in review.files if one.host == host.name):
+        for at in file.find(r"""(?:command|script|on_\w+|pre_promote|notify\w*)[ \t:="']+(/[\w./-]+)"""):
+            path = Path(at.text)
+            names = {Path(one).name: one for one in scripts}
+            for name in get_close_matches(path.name, names, 1, 0.8) if at.text not in host.files else ():
+                review.add("missing-script", at, right=names[name])
+    keepalived = review.on(host.name, "keepalived")
+    pgpool = review.on(host.name, "pgpool")
+    for at in (
+        pgpool["delegate_ip"],
+        *(one["virtual_ipaddress"] for one in _blocks(keepalived, "vrrp_instance")),
+    ):
+        if host.address in re.split(r"[\s/]", at.text):
+            review.add("virtual-address-taken", replace(at, value=host.address))
+    for at in keepalived.find(r"^\s*interface\s+([\w.-]+)") + pgpool.find(r"_cmd.* (?:dev|-I) ([\w.-]+)"):
+        if host.device not in ("eth0", at.text):  # eth0 is also the name of one that is not stated
+            review.add("other-interface", at, device=host.device)
+    virtual = {one.text for one in keepalived.find(r"\d+(?:\.\d+){3}")} - {
+        str(one.ip) for one in host.addresses
+    }
+    switches = [
+        one
+        for path in host.matching("*/sysctl*.conf")
+        for one in FileSettings(FileSetting("sysctl", host.files[path].origin), text=host.text(path)).find(
+            r"ipv4.ip_nonlocal_bind\s*=\s*(\d)"
+        )
+    ]
+    for at in review.on(host.name, "haproxy").find(r"^\s*bind\s+([\d.]+):(?!.*transparent)"):
+        if at.text in virtual and not any(one.is_on for one in switches):
+            review.add("nonlocal-bind", next(iter(switches), at), address=at.text)
+
+
+def compare_copies(review: FileReview) -> None:
+    """Report a line that is changed on one of at least three hosts, unless another rule has reported it."""
+    reported = {(one.file, one.line) for one in review.found}
+    for kind in sorted(
+        {one.root.kind for one in review.files} - {"consul"}
+    ):  # its agents have different roles
+        copies = [{" ".join(one.text.split()): one for one in file.find(r"\S.*")} for file in review.of(kind)]
+        for own in copies if len(copies) > 2 else ():
+            others = [one for one in copies if one is not own]
+            lacking = [line for line in others[0] if line not in own and all(line in one for one in others)]
+            odd = [
+                line for line in own if not any(line in one for one in others) and not _OWN_LINE.match(line)
+            ]
+            for line in lacking if len(lacking) <= _DIFFERENCES_MAX else ():
+                alike = [one for one in odd if re.split("[ =:]", one)[0] == re.split("[ =:]", line)[0]]
+                for changed in get_close_matches(line, alike, 1):
+                    at, usual = own[changed], others[0][line]
+                    if not reported & {
+                        (one.file, one.line) for one in (at, *(copy[line] for copy in others))
+                    }:
+                        review.add("host-differs", at, other=f"{usual.file}:{usual.line}")
