@@ -53,13 +53,17 @@ def check_host(review: FileReview, host: StackHost) -> None:
             review.add("nonlocal-bind", next(iter(switches), at), address=at.text)
 
 
+def _plain(line: str) -> str:
+    return " ".join(re.sub("[\"']", "", line).lower().split())
+
+
 def compare_copies(review: FileReview) -> None:
     """Report a line that is changed on one of at least three hosts, unless another rule has reported it."""
     reported = {(one.file, one.line) for one in review.found}
     for kind in sorted(
         {one.root.kind for one in review.files} - {"consul"}
     ):  # its agents have different roles
-        copies = [{" ".join(one.text.split()): one for one in file.find(r"\S.*")} for file in review.of(kind)]
+        copies = [{_plain(one.text): one for one in file.find(r"\S.*")} for file in review.of(kind)]
         for own in copies if len(copies) > 2 else ():
             others = [one for one in copies if one is not own]
             lacking = [line for line in others[0] if line not in own and all(line in one for one in others)]

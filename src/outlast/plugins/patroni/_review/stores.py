@@ -58,10 +58,10 @@ def check_store(review: FileReview, files: Sequence[FileSettings]) -> None:
         ports = {None, *(host_and_port(one)[1] for one in words_of(listen.text))}
         if host in hosts and review.excludes(listen.text, host):
             review.add("etcd-listen", listen, sure=review.machine(listen.text) == "localhost", host=host)
-        for one, name in stores.items() if host in hosts and "://" in listen.text else ():
-            protocol = one[f"{name}.protocol"]
+        for node, name in stores.items() if host in hosts and "://" in listen.text else ():
+            protocol = node[f"{name}.protocol"]
             if (
-                "://" not in one[name].text
+                "://" not in node[name].text
                 and f"{protocol.word or 'http'}://" not in listen.text
                 and protocol.is_certain
             ):

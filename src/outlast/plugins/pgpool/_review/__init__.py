@@ -24,6 +24,19 @@ def _numbers(file: FileSettings, key: str) -> list[str]:
     ]
 
 
+def _check_detection(review: FileReview, file: FileSettings) -> None:
+    """Check that a dead server or member of the watchdog is noticed."""
+    retries, delay = file["health_check_max_retries"], file["health_check_retry_delay"]
+    if (seconds := retries.number(0) * delay.number(1)) >= 60:
+        review.add("pgpool-slow-retries", max(retries, delay, key=lambda one: one.number(0)), seconds=seconds)
+    beats = {
+        review.machine(file[f"heartbeat_hostname{one}"].text) for one in _numbers(file, "heartbeat_hostname")
+    }
+    for number in _numbers(file, "hostname") if beats and file["use_watchdog"].is_on else ():
+        if review.machine(member := file[f"hostname{number}"].text) not in beats:
+            review.add("pgpool-heartbeat", file[f"heartbeat_hostname{number}"], host=member)
+
+
 def check(review: FileReview) -> None:
     """Review each Pgpool-II, and its servers unless another manager has them."""
     files, is_manager = review.of("pgpool"), not review.nodes
@@ -43,18 +56,7 @@ def check(review: FileReview) -> None:
         )
         if promotes and re.match("(?!.*%[Hm]).*%", file["failover_command"].text):
             review.add("pgpool-no-successor", file["failover_command"])
-        retries, delay = file["health_check_max_retries"], file["health_check_retry_delay"]
-        if (seconds := retries.number(0) * delay.number(1)) >= 60:
-            review.add(
-                "pgpool-slow-retries", max(retries, delay, key=lambda one: one.number(0)), seconds=seconds
-            )
-        beats = {
-            review.machine(file[f"heartbeat_hostname{one}"].text)
-            for one in _numbers(file, "heartbeat_hostname")
-        }
-        for number in _numbers(file, "hostname") if beats and file["use_watchdog"].is_on else ():
-            if review.machine(member := file[f"hostname{number}"].text) not in beats:
-                review.add("pgpool-heartbeat", file[f"heartbeat_hostname{number}"], host=member)
+        _check_detection(review, file)
         hosts = {number: review.machine(file[f"backend_hostname{number}"].text) for number in backends}
         endpoints = [
             replace(
