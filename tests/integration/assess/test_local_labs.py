@@ -41,7 +41,8 @@ def test_many_labs_wait_at_once_but_few_start(phases, cores, free, room):
         ([LabPhase.STARTING], 0.7, 1),
         ([LabPhase.STARTING], 0.3, 0),
         ([LabPhase.STARTING], float("-inf"), 0),
-        ([LabPhase.STARTING] * 2, 1.5, 0),
+        ([LabPhase.STARTING] * 2, 1.5, 1),
+        ([LabPhase.STARTING] * 3, 1.5, 0),
         ([LabPhase.RESTARTING], 1.2, 0),
     ],
 )

@@ -173,3 +173,22 @@ async def test_a_fault_that_showed_in_no_look_until_the_end_did_not_bite(monkeyp
 
 async def test_a_step_after_the_end_never_happens() -> None:
     assert (await run(Toy(), at_s=5)).records == []
+
+
+async def test_a_sequential_step_waits_for_a_healthy_cluster_and_writes_even_beyond_the_duration() -> None:
+    toy, cluster, seen = Toy(), ToyCluster(), []
+
+    async def view():
+        seen.append("probed")
+        return SimpleNamespace(missing="")
+
+    async def resumed():
+        seen.append(("writes", len(nemesis.records)))
+
+    cluster.view, cluster.spec = view, SimpleNamespace(sync="off")
+    plan = (PlannedInjection(0.05, "toy", "n1", {}, 0.01, sequential=True),) * 2
+    nemesis = Nemesis(cluster, plan, 1, print, lambda _name: toy)
+    nemesis.begin(start := now_ns())
+    await nemesis.run(end := start + NS_PER_S, resumed=resumed)
+    assert seen == ["probed", ("writes", 1)]
+    assert nemesis.records[1].effective and nemesis.records[1].started_ns > end

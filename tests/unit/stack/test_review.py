@@ -362,3 +362,9 @@ def test_hosts_with_another_manager_do_not_look_sound(tmp_path: Path) -> None:
     (tmp_path / "db1/etc").mkdir(parents=True)
     (tmp_path / "db1/etc/pg_autoctl.cfg").write_text("[pg_autoctl]\nrole = keeper\n")
     assert [(one.rule, one.severity) for one in review_files([str(tmp_path)])] == [("no-manager", "warning")]
+
+
+def test_a_watchdog_is_never_turned_on_by_a_reload(tmp_path: Path) -> None:
+    paths = write(tmp_path, "patroni", "db*", "required", "automatic")
+    advice = {one.correction for one in review_files(paths) if one.rule == "patroni-watchdog"}
+    assert advice and not any("patronictl reload" in one for one in advice)

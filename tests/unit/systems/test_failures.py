@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from outlast.clusters.unstarted import unstarted
@@ -9,6 +11,7 @@ from outlast.config import ClusterSpec, load_cluster
 from outlast.config.loader import load_drill_to_run, preset_names
 from outlast.config.writing import written_drill
 from outlast.errors import ConfigError
+from outlast.experiments.assess.experiment import experiment_of
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
@@ -97,7 +100,11 @@ def test_a_weakness_is_tried_only_on_a_cluster_that_has_it() -> None:
     assert "quorum-orphan" not in failures("patroni", "sync=quorum", "watchdog=on")
     assert "standby-cut-off" in failures("repmgr", "nodes=2")
     assert "standby-cut-off" not in failures("repmgr-witness")
-    assert {failure.origin for failure in failures("patroni").values()} == {"standard"}
+    assert "quorum-stale-standby" in failures("patroni", "sync=quorum", "watchdog=on")
+    assert "sync-standby-stalls" in failures("patroni")
+    assert "candidate-behind" in failures("pg_auto_failover")
+    assert "candidate-behind" not in failures("pg_auto_failover", "nodes.2.priority=90")
+    assert {failure.origin for failure in failures("patroni", "sync=off").values()} == {"standard"}
 
 
 def test_clients_take_the_route_that_the_cluster_has() -> None:
@@ -144,3 +151,26 @@ def test_faults_are_timed_only_by_a_loop_that_outlast_can_see():
     assert drill.worst_timing and not failures("streaming")["primary-power-off"].drill.worst_timing
     with pytest.raises(ConfigError, match="worst_timing"):
         plan_drill(drill, load_cluster("streaming"))
+
+
+def test_the_primary_moves_to_every_candidate_and_back():
+    nodes = "nodes=[a, b, {name: c, tags: {nofailover: true}}, {name: d, tags: {nosync: true}}]"
+    for sync, tour in (("off", "bda"), ("on", "ba")):
+        drill = failures("patroni", nodes, f"sync={sync}")["switchover"].drill
+        assert "".join(move.params["to"] for move in drill.timeline) == tour
+        assert drill.sequential and drill.checks["leader_changes"] == len(tour)
+
+
+@pytest.mark.parametrize("rto_s", [30, 120, 3600])
+def test_a_quick_repair_does_not_hide_that_commits_wait_for_it(rto_s):
+    settings = ["nodes=2", "sync=strict"]
+    failure = failures("patroni", *settings)["standby-power-off"]
+    drill = experiment_of(failure, load_cluster("patroni", settings), rto_s).drill
+    assert drill.checks["outage_s"] < drill.timeline[0].heal < drill.duration_s < 200
+
+
+@pytest.mark.parametrize(("rto_s", "limit_s"), [(30, 25), (43, 41), (45, 45)])
+def test_an_unseen_loop_counts_against_an_rto_that_the_timeouts_do_not_guarantee(rto_s, limit_s):
+    failure = replace(failures("patroni")["primary-power-off"], unseen_loop_s=5)
+    assert experiment_of(failure, load_cluster("patroni"), rto_s).drill.checks["outage_s"] == limit_s
+    assert failures("pgpool", "pgpool.health_check_period=9")["primary-power-off"].unseen_loop_s == 9

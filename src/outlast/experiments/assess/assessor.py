@@ -335,7 +335,8 @@ class Assessor:
             trial.is_running = False
         trial.outcomes.append(outcome)
         if outcome.is_evidence:
-            self._estimates.learn(experiment, seconds_between(began_ns, now_ns()))
+            trial._took_s = seconds_between(began_ns, now_ns())
+            self._estimates.learn(experiment, trial._took_s)
         if outcome.found:
             summaries = "; ".join(sighting.summary for sighting in outcome.found.values())
             self._report(f"found: {label}: {summaries}")

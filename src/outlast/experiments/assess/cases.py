@@ -49,6 +49,7 @@ class Trial:
     is_running: bool = False
     file: str = ""
     _started_ns: int = field(default=0, init=False)
+    _took_s: float = field(default=0.0, init=False)
 
     @property
     def is_complete(self) -> bool:

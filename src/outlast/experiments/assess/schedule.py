@@ -54,7 +54,7 @@ def next_trial(
 ) -> Trial | None:
     """Return the trial to run now; None if none is wanted that fits into left_s."""
     trials = (wish.trial for wish in wishes(cases) if not wish.trial.is_running)
-    trial = next((one for one in trials if estimates.of(one.experiment) <= left_s), None)
+    trial = next((one for one in trials if (one._took_s or estimates.of(one.experiment)) <= left_s), None)
     return _for_throughput(trial, cases, estimates, left_s) if trial and places > 1 else trial
 
 

@@ -199,7 +199,8 @@ class RemedyCatalog:
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         for faster in self.faster_standby_loss() if self.hits_standby() else self.faster_failover():
-            yield faster
+            if not any("haproxy.inter" in one.settings for one in route):  # target_s() counts on quick checks
+                yield faster
             if route:
                 yield together(faster, *route)
         if route:

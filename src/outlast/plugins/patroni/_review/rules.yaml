@@ -4,6 +4,9 @@ rollouts:
   patroni bootstrap.dcs: A running cluster ignores bootstrap.dcs, so also make the change with patronictl edit-config.
   patroni bootstrap.pg_hba: In a running cluster, also change pg_hba.conf on every node and reload PostgreSQL.
   patroni bootstrap: This affects only a new cluster.
+  patroni watchdog: >-
+    Do not reload Patroni, because that can demote the primary. Restart it on the standbys, switch over, and restart it
+    on the former primary.
   patroni: Then run patronictl reload.
   etcd: Then restart the members, one at a time.
   vip-manager: Then restart vip-manager.
