@@ -170,14 +170,13 @@ def test_each_system_survives_a_killed_primary_under_load(system: str, tmp_path:
     need_daemon()
     drill = tmp_path / "kill.yaml"
     drill.write_text(KILL)
-    # With short timeouts, pg_autoctl's restart races the monitor's failover. The old primary then joins the election,
-    # which can stay stuck (pg_auto_failover#1060).
-    profile = "default" if system == "pg_auto_failover" else "fast"
+    # A slow restart by pg_autoctl races the monitor's failover. The old primary then joins the election, which can
+    # stay stuck (pg_auto_failover#1060).
+    patient = ["--profile=default", "--set=pg_auto_failover.postgresql_restart_failure_max_retries=60"]
     words = (
         "--system",
         system,
-        "--profile",
-        profile,
+        *(patient if system == "pg_auto_failover" else ["--profile=fast"]),
         "--set",
         "dataset=null",
         "--runtime",

@@ -344,7 +344,8 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
     for finding in (finding for case in cases for finding in case.findings()):
         chosen = finding.remedy()
         if chosen is None:
-            cure: object = finding.worst.found[finding.kind].rules or finding
+            offered = tuple(setting_texts(one.settings) for one in finding.candidates())
+            cure: object = finding.worst.found[finding.kind].rules or offered or finding
             is_verified = is_started = False
         else:
             cure, trial = setting_texts(chosen[0].settings), chosen[1].trial

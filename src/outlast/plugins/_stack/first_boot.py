@@ -20,8 +20,6 @@ from outlast.sdk import ConfigError
 _HEAD: Final = """\
 #!/bin/bash
 set -e
-# The first commits cannot wait for a synchronous standby.
-export PGOPTIONS='-c synchronous_commit=local'
 data={data}
 given=$(mktemp -d)
 mkdir -p "$data"

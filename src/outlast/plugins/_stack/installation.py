@@ -38,6 +38,8 @@ POLL_S: Final = 0.25
 _SERVERS: Final = ("patroni", "postgres", "repmgrd")
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """They start last, so that their first health check finds the servers."""
+_NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
+"""The first commits cannot wait for a synchronous standby."""
 _NO_SYNC: Final = "no standby is synchronous"
 _REFUSED: Final = re.compile(
     r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
@@ -79,7 +81,7 @@ class Installation:
         await _together(self._start(host, *_SERVERS, *_PROXIES) for host in everyone)
         for host in everyone:
             if FIRST_BOOT in host.files:
-                await self._command(host, host.source(FIRST_BOOT).file, "bash", FIRST_BOOT)
+                await self._command(host, host.source(FIRST_BOOT).file, "env", _NO_WAIT, "bash", FIRST_BOOT)
         await self._start(first, *_PROXIES)
         await self._wait(self._no_primary, f"{first.name} to become the primary", [first])
         await self._add_application(first)

@@ -89,6 +89,11 @@ class PgpoolFailures(FailureCatalog):
 class PgpoolRemedies(RemedyCatalog):
     """Adds the health check, the watchdog's heartbeat and the primary's lease."""
 
+    def sync_on(self) -> Remedy:
+        """Return what synchronous_standby_names does by itself. Only Outlast's own scripts would suspend it."""
+        cost = "Each commit waits for a round trip to a standby. Writes stop when no standby is available."
+        return Remedy({"sync": "strict"}, cost)
+
     def fences(self) -> Iterator[Remedy]:
         """Yield the lease, which needs Outlast's failover command."""
         if not settings.lease_s(self.spec):

@@ -231,7 +231,8 @@ class FailureCatalog:
         if not self.restarts_postgres:
             return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
         # A restart and a failover are both right. The load goes on by itself until writes succeed again.
-        return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + BRIEF_S, {})
+        watch_s = BRIEF_S if self.loop_s else 3 * BRIEF_S  # a monitor may still fail over after the restart
+        return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + watch_s, {})
 
     def _standby_lost(self) -> FailureMode:
         is_awaited = self.mode.waits and not self.mode.is_quorum

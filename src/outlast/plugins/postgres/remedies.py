@@ -10,18 +10,19 @@ from typing import Final
 from outlast.clusters.spec_refusal import spec_refusal
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import parse_document
-from outlast.config.drill import TimelineEntry
+from outlast.config.drill import WATCHDOG_LEADER, TimelineEntry
 from outlast.config.overrides import apply_overrides
 from outlast.config.serialise import to_document
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.history.assessment import FindingKind
 from outlast.history.wording import plural
-from outlast.plugins.postgres.failures import PROXIES, START_S
+from outlast.plugins.postgres.failures import PROXIES, START_S, FailureCatalog
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast.systems.assessment import ObservedSymptom, Remedy
 from outlast.systems.defaults import _meaning
+from outlast.systems.registry import system
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
@@ -198,13 +199,23 @@ class RemedyCatalog:
                 return  # they hung for longer than any failover takes
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
-        for faster in self.faster_standby_loss() if self.hits_standby() else self.faster_failover():
+        timeouts = self.faster_failover() if self._waited_for_timeouts() else ()
+        for faster in self.faster_standby_loss() if self.hits_standby() else timeouts:
             if not any("haproxy.inter" in one.settings for one in route):  # target_s() counts on quick checks
                 yield faster
             if route:
                 yield together(faster, *route)
         if route:
             yield together(*route)
+
+    def _waited_for_timeouts(self) -> bool:
+        """Return whether the manager's timeouts can explain an outage. Shortening them in vain adds only risk."""
+        if not any(self.faults()):
+            return bool(system(self.spec.system)._loop_query(self.spec))
+        is_proxy_lost = self.hits("host_power_off", WATCHDOG_LEADER)
+        return is_proxy_lost or FailureCatalog(self.spec, self.mode).failover_s > 0.7 * (
+            self.symptom.rto_s or 0
+        )
 
     def for_needless_failover(self) -> Iterator[Remedy]:
         """Yield what makes the manager wait longer."""
