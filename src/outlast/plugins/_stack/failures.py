@@ -76,13 +76,17 @@ class StackFailures(FailureCatalog):
                     self._ttl_s + self._loop_s + BRIEF_S,
                     f"Patroni {verb} on the primary while PostgreSQL keeps running",
                 )
-                yield self.failure(
+                failure = self.failure(
                     name,
                     title,
                     [step(fault, "primary", away_s, process="manager")],
                     START_S + away_s + BRIEF_S,
                     {},
                     pinned=True,
+                )
+                # Only a watchdog or HAProxy's check takes clients away from that server.
+                yield replace(
+                    failure, outlasts_limit=not self.spec.watchdog and not self._hosts_of("haproxy")
                 )
 
     def of_manager(self) -> Iterator[FailureMode]:

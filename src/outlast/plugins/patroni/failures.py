@@ -116,12 +116,13 @@ class PatroniFailures(FailureCatalog):
         if self.mode.waits and not self.spec.watchdog and self.route is None:
             # No write is lost, but libpq keeps choosing the old primary. That outage shows only once it is too long.
             away_s = self.timing.ttl + self.failover_s + 5
-        return self.replaced(
+        failure = self.replaced(
             "manager-hang",
             "Patroni hangs on the primary while PostgreSQL keeps running",
             step("process_pause", "primary", away_s, process="manager"),
             pinned=True,
         )
+        return replace(failure, outlasts_limit=not self.spec.watchdog and self.route is None)
 
     def _quorum_orphan(self) -> FailureMode:
         """The standby loses etcd before the leader key expires, and its own member key outlives the election."""

@@ -94,13 +94,28 @@ class KeeperRemedies(RemedyCatalog):
         """Any standby confirms a commit."""
         yield from ()
 
+    def fences(self) -> Iterator[Remedy]:
+        """A keeper demotes its primary only after the standbys' connections have timed out."""
+        wait_s = min(
+            settings.pace(self.spec)["network_partition_timeout"], max(2, int((self.target_s() or 50) / 5))
+        )
+        if not 0 < self._amount("wal_sender_timeout", "60s", "ms") <= 10_000:
+            yield Remedy(
+                {
+                    "postgresql.parameters.wal_sender_timeout": "10s",
+                    "pg_auto_failover.network_partition_timeout": wait_s,
+                },
+                "A standby, backup or logical subscriber that is unresponsive for 10 s is disconnected. A primary that "
+                f"then reaches neither a standby nor the monitor for {wait_s} s stops.",
+            )
+
     def faster_failover(self) -> Iterator[Remedy]:
         """Yield timeouts that share the RTO between detecting the failure and the old primary's demotion."""
         target_s, now = self.target_s(), settings.pace(self.spec)
         if target_s is None:
             return
         for available_s in (target_s - settings.MARGIN_S, (target_s - settings.MARGIN_S) / 2):
-            detect_ms = max(1500, int(available_s * 0.5) * 1000)
+            detect_ms = max(1500, int(available_s * 0.35) * 1000)
             wanted = {
                 "node_considered_unhealthy_timeout": detect_ms,
                 "primary_demote_timeout": max(1000, int(available_s * 0.4) * 1000),

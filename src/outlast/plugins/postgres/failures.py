@@ -370,7 +370,14 @@ class FailureCatalog:
         failure = self.failure(
             name, title, list(steps), self._end_s(steps) + 3, checks, pinned=pinned, until="recovered"
         )
-        return replace(failure, needs_failover=True, needs_manual_recovery=self.blocked_commits())
+        # Clients that stay with the old primary would be freed by a heal that comes at a fixed time.
+        outlasts = pinned and len(steps) == 1 and not isinstance(steps[0]["heal"], str)
+        return replace(
+            failure,
+            needs_failover=True,
+            outlasts_limit=outlasts,
+            needs_manual_recovery=self.blocked_commits(),
+        )
 
     def survived(
         self, name: str, title: str, *steps: Step, pinned: bool = False, outage_s: float | None = None

@@ -95,7 +95,12 @@ class RemedyCatalog:
             return (
                 "Treat PostgreSQL's warning about a cancelled wait as an unknown outcome in the application."
             )
-        if kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS) or self.is_caused_by(*UNFENCED):
+        is_stuck = kind is FindingKind.SLOW_RECOVERY and self._lasted_until_healed()
+        if (
+            kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
+            or is_stuck
+            or self.is_caused_by(*UNFENCED)
+        ):
             return (
                 "Fence the old primary before promoting a standby: power off its host, or move the IP address that "
                 "clients use."
@@ -189,8 +194,8 @@ class RemedyCatalog:
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
         """Yield what shortens the outage: in the route if that was slow, else in the manager."""
-        if self.is_caused_by(*UNFENCED):  # clients stayed on the old primary, however fast the failover was
-            yield from self.fences()
+        if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
+            yield from self.fences()  # clients stayed on the old primary, however fast the failover was
         yield from self.unblocked_replay()
         route = list(self.faster_route())
         if any(load.timeouts for load in self.symptom.drill.workloads()):  # only the proxy can end their wait
@@ -208,8 +213,20 @@ class RemedyCatalog:
         if route:
             yield together(*route)
 
+    def _lasted_until_healed(self) -> bool:
+        """Return whether writes stopped for as long as the primary was cut off, although another node could commit."""
+        is_cut_off = self.hits("net_partition", "primary") and len(self.symptom.drill.timeline) == 1
+        is_replaced = is_cut_off and self.symptom.drill.checks.get("leader_changes") == 1
+        return (
+            is_replaced
+            and not self.mode.blocks_without(1)
+            and 0 < self.longest_fault_s() <= (self.symptom.outage_s or 0)
+        )
+
     def _waited_for_timeouts(self) -> bool:
         """Return whether the manager's timeouts can explain an outage. Shortening them in vain adds only risk."""
+        if self._lasted_until_healed():
+            return False
         if not any(self.faults()):
             return bool(system(self.spec.system)._loop_query(self.spec))
         is_proxy_lost = self.hits("host_power_off", WATCHDOG_LEADER)

@@ -145,7 +145,7 @@ class RepmgrRemedies(RemedyCatalog):
     def fences(self) -> Iterator[Remedy]:
         """Yield a primary that stops itself when it has lost all its standbys, before one of them is promoted."""
         _, attempts, pause_s = settings.timing(self.spec).values()
-        third_s = max(1, (attempts - 1) * pause_s // 3)
+        third_s = max(1, int(min((attempts - 1) * pause_s / 3, (self.symptom.rto_s or math.inf) / 8)))
         fence: dict[str, object] = {
             "repmgr.child_nodes_disconnect_command": "fence",
             "repmgr.child_nodes_disconnect_timeout": third_s,
