@@ -304,7 +304,7 @@ class Confirmed:
                 continue
             if kind is self.kind or not self.case.first.showing(kind):
                 return sighting.summary
-        limit_s = self.case.experiment.outage_limit_s
+        limit_s = self.case.experiment.outage_limit_s + self.case.experiment.allowance_s
         if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:
             return f"Writes stopped for {outcome.outage_s:.1f} s; the limit is {limit_s:g} s"
         return ""

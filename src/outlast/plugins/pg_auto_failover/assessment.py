@@ -106,7 +106,7 @@ class KeeperRemedies(RemedyCatalog):
                     "pg_auto_failover.network_partition_timeout": wait_s,
                 },
                 "A standby, backup or logical subscriber that is unresponsive for 10 s is disconnected. A primary that "
-                f"then reaches neither a standby nor the monitor for {wait_s} s stops.",
+                "then reaches neither a standby nor the monitor stops after network_partition_timeout.",
             )
 
     def faster_failover(self) -> Iterator[Remedy]:
