@@ -12,10 +12,11 @@ from outlast.config.loader import load_drill_to_run, preset_names
 from outlast.config.writing import written_drill
 from outlast.errors import ConfigError
 from outlast.experiments.assess.experiment import experiment_of
+from outlast.history.assessment import FindingKind
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
-from outlast.systems.assessment import FailureMode
+from outlast.systems.assessment import FailureMode, ObservedSymptom
 from outlast.systems.programs import missing
 from outlast.systems.registry import system
 
@@ -174,3 +175,28 @@ def test_an_unseen_loop_counts_against_an_rto_that_the_timeouts_do_not_guarantee
     failure = replace(failures("patroni")["primary-power-off"], unseen_loop_s=5)
     assert experiment_of(failure, load_cluster("patroni"), rto_s).drill.checks["outage_s"] == limit_s
     assert failures("pgpool", "pgpool.health_check_period=9")["primary-power-off"].unseen_loop_s == 9
+
+
+def offered(cluster, name, outage_s, rto_s, kind=FindingKind.SLOW_RECOVERY):
+    spec = load_cluster(cluster[0], cluster[1:])
+    symptom = ObservedSymptom(kind=kind, drill=failures(*cluster)[name].drill, outage_s=outage_s, rto_s=rto_s)
+    return [dict(one.settings) for one in system(spec.system).remedies(spec, symptom)]
+
+
+def test_shorter_timeouts_are_offered_only_for_an_outage_that_they_explain():
+    assert "repmgr.reconnect_attempts" in offered(["repmgr"], "primary-power-off", 80, 20)[0]
+    assert offered(["repmgr"], "switchover", 80, 20) == []
+    (fence,) = offered(["pg_auto_failover"], "primary-partition", 66, 30)
+    assert fence["postgresql.parameters.wal_sender_timeout"] == "10s"
+
+
+def test_a_first_remedy_covers_what_the_next_round_would_find():
+    sender = {"postgresql.parameters.wal_sender_timeout": "15s"}
+    assert offered(["patroni"], "sync-standby-stalls", 33, 30)[0] == sender
+    for sync, name in (("off", "primary-partition"), ("quorum", "quorum-stale-standby")):
+        assert offered(["patroni", f"sync={sync}"], name, 1, 30, FindingKind.LOST_WRITES)[0] == {
+            "sync": "on",
+            **sender,
+        }
+    slow_proxy = ["patroni-3dcs", "haproxy={inter: 3s, fastinter: 3s, downinter: 3s, rise: 2}"]
+    assert {"patroni.ttl", "haproxy.inter"} <= offered(slow_proxy, "primary-power-off", 36, 30)[0].keys()

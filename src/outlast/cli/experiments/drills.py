@@ -287,7 +287,10 @@ async def _run(
     planned: PlannedDrill, spec: ClusterSpec, request: RunRequest, progress: Reporter
 ) -> RunResult:
     drill, kept = planned.drill, KEPT_LAB.get()
-    is_private = kept is None and not request.keep and request.lab is None and not spec.services
+    is_private = kept is None and not request.keep and request.lab is None
+    is_private &= all(
+        one.kind in ("monitor", "witness") for one in spec.services
+    )  # these are servers, not clients
     _ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:

@@ -299,6 +299,13 @@ class FailureCatalog:
 
     def _dcs_host_lost(self, host: str) -> FailureMode:
         """Return the loss of a host that runs only the DCS, for long enough that a primary would demote itself."""
+        if len(self.spec.dcs) == 2:  # failsafe_mode would hide that the second member adds no redundancy
+            return self.replaced(
+                "dcs-host-power-off",
+                "One of the two DCS hosts is down when the primary loses power",
+                step("host_power_off", host, self.failover_s + 3),
+                step("host_power_off", "primary", self.failover_s, START_S + 2),
+            )
         lost = step("host_power_off", host, self.loop_s + self.tolerated_s() + 3)
         return self.survived("dcs-host-power-off", "A host of the DCS loses power", lost, outage_s=4)
 

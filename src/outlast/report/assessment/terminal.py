@@ -68,7 +68,7 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
     out, entries = _overview(console, assessment, verbose=False, brief=True), finding_entries(assessment)
     confirmed = [entry for entry in entries if entry.finding.status == "confirmed"]
     _recommendation(out, assessment, verbose=False)
-    add_review(out, assessment.review, brief=True)
+    add_review(out, assessment.review, brief=assessment.verdict == "fail")
     shown = assessment.recommendation.cost if assessment.recommendation else ""
     if confirmed:
         out.heading("Confirmed findings")
