@@ -119,6 +119,7 @@ class TestedFailure:
     Attributes:
         note: Why the outage is not a recovery time, or was not judged.
         fails_with: The findings of this failure that fail an assessment.
+        outage_ended: False if writes had not resumed when the drill ended, so that outage_s is a lower bound.
     """
 
     __test__ = False  # pytest would collect it by its name
@@ -137,6 +138,7 @@ class TestedFailure:
     store: str = ""
     note: str = ""
     fails_with: tuple[FindingKind, ...] = ()
+    outage_ended: bool = True
 
 
 @dataclass(frozen=True, slots=True)

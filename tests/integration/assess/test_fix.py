@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 from rich.console import Console
-from scripted_labs import Happening, ScriptedLabs
+from scripted_labs import Happening, ScriptedLabs, report_of
 
 from outlast.config import load_cluster
+from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._review import ReviewItem
 from outlast.history.assessment import ConfigChange
 from outlast.history.assessment_store import load_assessment
@@ -41,6 +42,7 @@ async def test_a_side_effect_on_another_failure_extends_the_change_or_refutes_it
     assert row in summary(result) and "With the fix" in html(result)
     assert ("an RTO above 98 s" in summary(result)) is not is_curable
     assert Path(result.patch_file).read_text() == "+x\n"
+    assert any("With only sync=on" in one and "98.0 s" in one for one in result.warnings)
     assert load_assessment(Path(result.store)) == result
 
 
@@ -74,3 +76,21 @@ async def test_a_change_is_not_verified_while_an_error_remains(assess):
     )
     change = (await assess(ScriptedLabs(loss), review=(error,))).recommendation
     assert not change.verified and change.result.endswith("one etcd. Add two members.")
+
+
+async def test_an_outage_that_never_ended_is_a_lower_bound_that_no_rto_accepts(assess):
+    def script(drill, spec):
+        end = report_of(drill, Happening(outage_s=47.0 if drill.name == "manager" else 1.0))
+        (outage,) = (one for one in end.document["checks"] if one["name"] == "outage")
+        outage["evidence"][0]["details"]["ended"] = drill.name != "manager"
+        return end
+
+    text = summary(await assess(ScriptedLabs(script), rto_s=30))
+    assert "manager none >47.0 s [FAIL]" in text and "RTO above" not in text
+
+
+async def test_a_cluster_that_does_not_start_is_reported_in_its_own_words(assess):
+    error = {"kind": "cluster", "message": "Patroni cannot clone db3:\n    no such method: base_backup"}
+    result = await assess(ScriptedLabs(lambda *_: RunEnd(3, {"error": error})))
+    assert result.verdict == "unknown"
+    assert "does not start. Patroni cannot clone db3: no such method: base_backup" in summary(result)

@@ -10,9 +10,11 @@ from pathlib import Path
 import pytest
 
 from outlast.history._review import ReviewItem
+from outlast.plugins._stack.reader import describe
 from outlast.plugins._stack.review import corrected_files, review_files
+from outlast.plugins._stack.translation import changes_of
 from outlast.plugins.patroni._review.keys import sections
-from outlast.sdk import ConfigError
+from outlast.sdk import ClusterSpec, ConfigError
 
 ROOT = Path(__file__).parents[3]
 SECRET = "hunter2secret"
@@ -368,3 +370,9 @@ def test_a_watchdog_is_never_turned_on_by_a_reload(tmp_path: Path) -> None:
     paths = write(tmp_path, "patroni", "db*", "required", "automatic")
     advice = {one.correction for one in review_files(paths) if one.rule == "patroni-watchdog"}
     assert advice and not any("patronictl reload" in one for one in advice)
+
+
+def test_a_corrected_dynamic_setting_comes_with_its_command(tmp_path: Path) -> None:
+    paths = write(tmp_path, "patroni", "db*", FSYNC, "synchronous_commit: local")
+    first, *_ = changes_of(ClusterSpec(**describe(paths)), {"review": "corrected"})
+    assert "patronictl edit-config -p" in first.steps[0] and "synchronous_commit=" in first.steps[0]

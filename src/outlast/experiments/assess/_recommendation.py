@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from outlast.experiments.assess._fix import FixRound, cannot_start, failing, listed, rounds_of
-from outlast.experiments.assess.cases import Confirmed, FailureCase, Proof, Settings
+from outlast.experiments.assess.cases import Confirmed, FailureCase, Proof, Settings, settings_text
 from outlast.history.assessment import FindingKind, TriedRemedy
 from outlast.systems.assessment import _REVIEW_KEY
 from outlast.systems.registry import system
@@ -24,8 +24,8 @@ def recommended(cases: Sequence[FailureCase]) -> TriedRemedy | None:
     problems = [*_lost_recovery(before, last), *last.refused, *_remaining(failing(after))]
     if cannot_start(after):
         problems.append(f"The changed cluster does not start: {runs[-1].gap}")
-    if not problems and not last.is_complete:
-        done = sum(case.first.is_complete for case in after)
+    done = sum(case.first.is_complete or bool(failing([case])) for case in after)
+    if done < len(after) or not (problems or last.is_complete):
         problems.append(f"Only {done} of the {len(after or before)} failures have a verdict with this change")
     problems = problems or [one.result for one in attempts if one.proof is not Proof.VERIFIED][:1]
     return TriedRemedy(
@@ -51,6 +51,24 @@ def does_no_harm(cases: Sequence[FailureCase]) -> bool:
     return after <= before and not any(_lost_recovery(listed(cases), rounds[-1]))
 
 
+def causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:
+    """Return the known causes that remain with the change. A failure that they spared was lucky."""
+    left = (one for last in rounds_of(cases)[-1:] for one in failing(list(last.cases.values())))
+    return {(one.kind, rules) for one in left if (rules := one.worst.found[one.kind].rules)}
+
+
+def side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
+    """Yield the findings that only an earlier form of the change had, and for which it was extended."""
+    known = {(one.case.experiment.drill.name, one.kind) for one in failing(cases)}
+    for earlier in rounds_of(cases)[:-1]:
+        for one in failing(list(earlier.cases.values())):
+            if (one.case.experiment.drill.name, one.kind) not in known:
+                yield (
+                    f"Apply the whole change. With only {settings_text(earlier.remedy.settings)}, another failure "
+                    f"missed your objectives ({one.case.experiment.title}): {one.worst.found[one.kind].summary}"
+                )
+
+
 def public(settings: Settings) -> dict[str, object]:
     """Return the settings that ``--set`` takes."""
     return {key: value for key, value in settings.items() if key != _REVIEW_KEY}
@@ -61,7 +79,7 @@ def advice_for(finding: Confirmed) -> str:
     spec = finding.case.experiment.spec
     advice = system(spec.system).advice(spec, finding.symptom) or finding.worst.found[finding.kind].advice
     is_slow = finding.kind is FindingKind.SLOW_RECOVERY and not finding._is_risk
-    if not advice and is_slow and finding.case.objectives.rto_s:
+    if not advice and is_slow and finding.worst.outage_ended and finding.case.objectives.rto_s:
         return f"This failure needs an RTO above {finding.size(finding.worst):.0f} s."
     return advice
 

@@ -380,7 +380,7 @@ class Assessor:
                 *self._proposals.not_tested,
                 *system(spec.system).untested_failures(spec),
             ),
-            warnings=(*request.warnings, *self._proposals.warnings, *result.rpo_caveat(cases)),
+            warnings=(*request.warnings, *self._proposals.warnings, *result._caveats(cases)),
             recommendation=recommendation,
             sources=request.sources,
             ended=ended,

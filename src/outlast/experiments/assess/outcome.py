@@ -57,6 +57,7 @@ class RunOutcome:
         by_design: Whether the configuration allows that loss.
         failed_over: Whether another node became the primary.
         recovered_unaided: Whether the longest outage ended before any fault was healed.
+        error: The whole message of a run that ended without a report, which quotes the programs' logs.
     """
 
     seed: int
@@ -76,6 +77,8 @@ class RunOutcome:
     failed_over: bool = False
     recovered_unaided: bool = False
     store: str = ""
+    outage_ended: bool = True
+    error: str = ""
 
     @property
     def is_evidence(self) -> bool:
@@ -87,10 +90,11 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     """Return what a run shows. suspected: what the simulation saw in this drill."""
     report = end.document
     if "error" in report:
-        reason = report["error"]["message"].partition("\n")[0]
+        reason = report["error"]["message"].partition("\n")[0].removesuffix(":")
         return RunOutcome(
             seed=seed,
             gap=reason,
+            error=report["error"]["message"],
             is_refused=end.code == REFUSED,
             is_cluster_error=report["error"].get("kind") == "cluster",
         )
@@ -140,6 +144,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         failed_over=_failed_over(report),
         recovered_unaided=_recovered_unaided(report),
         store=report["store"] or "",
+        outage_ended=all(gap.get("ended", True) for gap in _outages(report)),
     )
 
 
@@ -187,12 +192,15 @@ def _recovered_unaided(report: Document) -> bool:
     healed_s = min(
         (fault["healed_s"] for fault in report["faults"] if fault["healed_s"] is not None), default=0
     )
-    gaps = [
+    return any(gap.get("ended") and gap["until_s"] < healed_s for gap in _outages(report))
+
+
+def _outages(report: Document) -> list[Document]:
+    return [
         check["evidence"][0]["details"]
         for check in report["checks"]
         if check["name"] == "outage" and check["evidence"]
     ]
-    return any(gap.get("ended") and gap["until_s"] < healed_s for gap in gaps)
 
 
 def _lost_window_s(check: Document | None) -> float | None:

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Literal
 
 from outlast.experiments.assess._fix import cannot_start, failing, listed
-from outlast.experiments.assess._recommendation import advice_for, does_no_harm, public, recommended
+from outlast.experiments.assess._recommendation import (
+    advice_for,
+    causes_left,
+    does_no_harm,
+    public,
+    recommended,
+    side_effects,
+)
 from outlast.experiments.assess.cases import (
     SEVERITY,
     Confirmed,
@@ -46,8 +53,8 @@ def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pa
 
 def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFinding, ...]:
     """Return the confirmed findings, the most severe first, and then one suspect of each kind that is not confirmed."""
-    is_harmless = does_no_harm(cases)
-    confirmed = [_confirmed(group, is_harmless=is_harmless) for group in grouped(cases)]
+    is_harmless, left = does_no_harm(cases), causes_left(cases)
+    confirmed = [_confirmed(group, left, is_harmless=is_harmless) for group in grouped(cases)]
     known = {finding.kind for finding in confirmed if not finding.accepted}
     suspects: dict[FindingKind, list[FailureCase]] = {}
     for case in cases:
@@ -63,10 +70,11 @@ def _replay(trial: Trial | None, seed: int) -> str:
     return shlex.join(["outlast", "drill", trial.file, "--seed", str(seed)]) if trial and trial.file else ""
 
 
-def _confirmed(group: Sequence[Confirmed], *, is_harmless: bool) -> AssessedFinding:
+def _confirmed(group: Sequence[Confirmed], left: Container[object], *, is_harmless: bool) -> AssessedFinding:
     lead = group[0]
     trial, worst = lead.case.first, lead.worst
-    sighting, remedy = worst.found[lead.kind], _remedy(lead, is_harmless=is_harmless)
+    sighting = worst.found[lead.kind]
+    remedy = None if (lead.kind, sighting.rules) in left else _remedy(lead, is_harmless=is_harmless)
     if reason := lead.intended_wait:
         rto_s = lead.case.objectives.rto_s
         objective = "" if rto_s is None else f"; your RTO is {rto_s:g} s"
@@ -104,7 +112,9 @@ def _remedy(finding: Confirmed, *, is_harmless: bool) -> TriedRemedy | None:
     outcome, result, is_gone = attempt.outcome, attempt.result, attempt.proof is Proof.VERIFIED
     is_verified = is_gone and is_harmless and not finding.is_accepted
     if is_gone and not is_verified:
-        result = f"It helps with this failure ({result}), but the other failures have not confirmed that it is safe"
+        result = (
+            f"It did not recur ({result}), but the other failures have not confirmed that the change is safe"
+        )
     return TriedRemedy(
         settings=public(remedy.settings),
         corrects_review=_REVIEW_KEY in remedy.settings,
@@ -182,6 +192,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         replay=_replay(trial, worst.seed),
         store=worst.store,
         fails_with=tuple(one.kind for one in failing([case])),
+        outage_ended=all(run.outage_ended for run in timed),
     )
     rto_s = case.objectives.rto_s
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
@@ -222,6 +233,15 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
     if unconfirmed:
         drills = "drill" if unconfirmed == 1 else "drills"
         yield UntestedItem(f"{unconfirmed} {drills} that the simulation proposed", no_time)
+
+
+def _caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
+    """Yield the warnings that follow from the runs."""
+    if cannot_start(listed(cases)):
+        error = next(run.error for case in cases for run in case.first.outcomes)
+        yield f"The cluster does not start. {' '.join(error.split())}"
+    yield from side_effects(cases)
+    yield from rpo_caveat(cases)
 
 
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:

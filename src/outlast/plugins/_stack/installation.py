@@ -38,6 +38,7 @@ POLL_S: Final = 0.25
 _SERVERS: Final = ("patroni", "postgres", "repmgrd")
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """They start last, so that their first health check finds the servers."""
+_CLONE_ATTEMPTS: Final = 5
 _NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
 """The first commits cannot wait for a synchronous standby."""
 _NO_SYNC: Final = "no standby is synchronous"
@@ -232,6 +233,8 @@ class Installation:
             ) > 3 and not await self._cluster.process_ids(host.name, "postgres"):
                 raise ClusterError(f"{host.name} cannot log in to the primary:{self._errors([host])}")
             if not await self._cluster.process_ids(host.name, "postgres"):
+                if self._log(host, "patroni").count("ERROR: failed to bootstrap") > _CLONE_ATTEMPTS:
+                    raise ClusterError(f"Patroni cannot clone {host.name}:{self._errors([host])}")
                 return f"PostgreSQL is not running on {host.name}"
         cluster = self._cluster
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1

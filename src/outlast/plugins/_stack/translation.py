@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import json
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from outlast._secrets import redacted_command
 from outlast.config.serialise import to_document
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._stack.facts import dynamic_settings
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.reader import describe, known_stack, stack_of
@@ -16,7 +19,7 @@ from outlast.plugins._stack.section import SETTABLE, facts_of
 from outlast.plugins._stack.services import running
 from outlast.plugins.postgres.assessed.subject import AssessedCluster, _imported
 from outlast.plugins.postgres.editing.diff import unified_diff
-from outlast.plugins.postgres.editing.editor import NotEditableError
+from outlast.plugins.postgres.editing.editor import PARAMETERS, NotEditableError
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.sdk import ClusterSpec, OutlastError, UnavailableError
 from outlast.systems.assessment import _REVIEW_KEY
@@ -67,7 +70,8 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
         translation = translation_of(spec)
         return translation.changes(settings) if translation else ()
     corrections = _corrections(spec, [key.partition(".")[2] for key in settings.keys() - others.keys()])
-    changes = changes_of(_with_diffs(spec, corrections), others) if others else ()
+    corrected = _with_diffs(spec, corrections)
+    changes = changes_of(corrected, others) if others else ()
     both = patched(_by_path(changes), patched(_by_path(corrections)))
     edited = [
         _change(one.file, both.content(one.file) or b"", one.steps) if one.diff else one for one in changes
@@ -75,7 +79,31 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
     # The corrections' steps come last, because a reload among them must not be what turns on a watchdog.
     steps = tuple(dict.fromkeys(step for one in corrections for step in one.steps))
     unique = [*edited, *(replace(one, steps=()) for one in corrections if both.content(one.file) is None)]
-    return (*unique[:-1], *(replace(last, steps=(*last.steps, *steps)) for last in unique[-1:]))
+    if unique:
+        unique[0] = replace(unique[0], steps=(*_dynamic_steps(spec, corrected), *unique[0].steps))
+        unique[-1] = replace(unique[-1], steps=(*unique[-1].steps, *steps))
+    return tuple(unique)
+
+
+def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
+    """Return the command that gives a running Patroni the corrections of its dynamic settings."""
+    old, new = (dict(_leaves(dynamic_settings(stack_of(one)))) for one in (spec, corrected))
+    words = []
+    for path in (one for one in old | new if old.get(one) != new.get(one)):
+        is_parameter = path[:-1] == PARAMETERS
+        words += [
+            "-p" if is_parameter else "-s",
+            f"{'.'.join(path[2 * is_parameter :])}={json.dumps(new.get(path))}",
+        ]
+    command = redacted_command(["patronictl", "edit-config", *words])
+    return [f"(untested) Correct the settings of the running cluster: {command}"] if words else []
+
+
+def _leaves(settings: Mapping[str, object], *path: str) -> Iterator[tuple[tuple[str, ...], object]]:
+    for key, value in settings.items():
+        yield from (
+            _leaves(value, *path, str(key)) if isinstance(value, Mapping) else [((*path, str(key)), value)]
+        )
 
 
 def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:

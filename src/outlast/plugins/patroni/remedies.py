@@ -176,10 +176,14 @@ class PatroniRemedies(RemedyCatalog):
         longest = int(target_s - loop_wait - settings.FAILOVER_MARGIN_S)
         for ttl, wait in ((max(FASTEST.ttl, min(now.ttl, longest)), loop_wait), (FASTEST.ttl, 1)):
             retry_timeout = min(now.retry_timeout, (ttl - wait) // 2)
-            cost = (
-                f"A primary that stalls for {ttl - wait} s (currently {now.ttl - now.loop_wait} s) may be replaced. "
-                f"A primary that cannot reach etcd for {retry_timeout} s demotes itself."
-            )
+            stall_s, was_s = ttl - wait, now.ttl - now.loop_wait
+            cost = f"Patroni queries PostgreSQL and etcd every {wait} s."
+            if stall_s < was_s:
+                cost += f" A primary that stalls for {stall_s} s (currently {was_s} s) may be replaced."
+            if retry_timeout < now.retry_timeout:
+                cost += (
+                    f" Without failsafe_mode, a primary that loses etcd for {retry_timeout} s demotes itself."
+                )
             if not self.mode.waits:
                 cost += " Each extra failover can lose committed writes."
             if self.spec.watchdog:

@@ -194,6 +194,8 @@ class RemedyCatalog:
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
         """Yield what shortens the outage: in the route if that was slow, else in the manager."""
+        if self.is_caused_by("client-login-refused", "replication-login-refused", "proxy-lacks-server"):
+            return
         if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
             yield from self.fences()  # clients stayed on the old primary, however fast the failover was
         yield from self.unblocked_replay()

@@ -27,7 +27,7 @@ def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
         if after.acked_lost
         else "no loss"
     )
-    downtime = "?" if after.outage_s is None else seconds(after.outage_s)
+    downtime = "?" if after.outage_s is None else ">" * (not after.outage_ended) + seconds(after.outage_s)
     return RecoveryCell(other_problem(after) or f"{loss}, {downtime}", not after.fails_with)
 
 

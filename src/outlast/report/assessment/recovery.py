@@ -50,7 +50,11 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
             if finding.status == "confirmed" and failure.title in (finding.failure, *finding.other_failures)
         }
         missed = False in (failure.meets_rpo, failure.meets_rto)
-        outage = "not measured" if failure.outage_s is None else seconds(failure.outage_s)
+        outage = (
+            "not measured"
+            if failure.outage_s is None
+            else ">" * (not failure.outage_ended) + seconds(failure.outage_s)
+        )
         rows.append(
             RecoveryRow(
                 failure=failure,

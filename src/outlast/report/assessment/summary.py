@@ -21,7 +21,7 @@ _WHAT_HAPPENED: Final = {
 }
 _ENDED_EARLY: Final = {
     "interrupted": "The assessment was interrupted; these are the results so far.",
-    "budget": "The time budget ran out; these are the results so far.",
+    "budget": "The time budget ran out; these are the results so far. Raise --budget for the rest.",
 }
 
 

@@ -211,6 +211,8 @@ def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
         return
     out.heading("Recommended change")
     _settings(out, "Settings", remedy)
+    if not remedy.verified:
+        out.field("Next", "Apply it to a copy of your files, and assess that before you roll it out.")
     out.field("Cost", sentence(remedy.cost))
     out.command("Patch", apply_command(assessment))
     if verbose:

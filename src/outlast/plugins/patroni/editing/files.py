@@ -154,7 +154,7 @@ def _shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[
     why = "Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: "
     steps = [why + step if step.startswith(_EDIT_CONFIG) else step for step in edit_config(change, shared)]
     if any(own) or node_settings(change):
-        return steps, ["Make this change on every node"]
+        return steps, ["Make this change to patroni.yml on every node"]
     return steps, [f"Make this change on {name}" for name in node_tags(change)]
 
 

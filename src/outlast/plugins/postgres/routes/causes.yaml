@@ -7,6 +7,19 @@ changes:
   proxy-slow-to-switch: [inter]
 
 rules:
+  - id: client-login-refused
+    explains: [outage]
+    facts: [slow-route]
+    cause: 'Although {outcome}, it refused the clients: {reason}.'
+    when:
+      - log: client
+        at: second-half
+        match: '(?P<reason>(no pg_hba.conf entry|pg_hba.conf rejects connection) for host "[^"]*")'
+    remedy:
+      - text: Admit the clients and their proxies in pg_hba on every node that can be promoted, and reload PostgreSQL.
+        risk: A rule that is too broad lets other hosts try to log in.
+    permanent: true
+
   - id: proxy-slow-to-switch
     explains: [outage]
     facts: [slow-route]
