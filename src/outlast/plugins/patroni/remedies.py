@@ -150,12 +150,11 @@ class PatroniRemedies(RemedyCatalog):
         """Yield the watchdog."""
         if self.spec.watchdog:
             return
-        after_s = settings.timing(self.spec).ttl - settings.WATCHDOG_MARGIN_S
         mode = {"patroni.watchdog.mode": "required"} if "watchdog" in PATRONI.of(self.spec) else {}
         yield Remedy(
             {"watchdog": True, **mode},
-            f"The primary's host is reset if Patroni is unresponsive for {after_s} s. Every node needs a watchdog "
-            "device, such as softdog, or it cannot become the primary.",
+            f"The primary's host is reset if Patroni is unresponsive for ttl minus {settings.WATCHDOG_MARGIN_S} s. "
+            "Every node needs a watchdog device, such as softdog, or it cannot become the primary.",
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
