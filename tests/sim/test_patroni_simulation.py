@@ -221,6 +221,8 @@ def test_an_unknown_statement_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> 
         (drill(workload={"append": {"readers": 2}}), "readers is not simulated"),
         (drill(route="haproxy"), "the haproxy route is not simulated"),
         (drill(fast_forward=True), "fast_forward is not simulated"),
+        (drill(sequential=True), "sequential is not simulated"),
+        (drill(worst_timing=True), "worst_timing is not simulated"),
     ],
 )
 def test_what_is_not_modelled_is_refused(refused: DrillSpec, reason: str) -> None:

@@ -145,6 +145,10 @@ class StackFailures(FailureCatalog):
         )
         if model_of(self.spec) is None:
             yield UntestedItem("Known weaknesses of your settings", "Outlast cannot import these files")
+            if self._can_switch and len(self.standbys) > 1:
+                yield UntestedItem(
+                    "Switchovers to any standby but the first", "Outlast cannot import these files"
+                )
         if not self._has_patroni:
             yield UntestedItem(
                 "Bringing back a node whose PostgreSQL stays down",
