@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from pathlib import Path
 from typing import Final
 
 import click
@@ -13,8 +14,9 @@ from outlast.cli.output import asynchronous, print_json
 from outlast.clusters import lookup
 from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.programs import psql_env
+from outlast.hosts.agent.programs import minimal_env, psql_env
 from outlast.hosts.base import Program
+from outlast.plugins.postgres.builds._clients import lab_build
 
 
 @click.command(name="exec", cls=ProgramCommand)
@@ -28,7 +30,8 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
 
     Put -- before the command, so that its options are passed to it. With --json, the result includes its output.
     """
-    hosts = lookup.open_lab(lab).hosts
+    opened = lookup.open_lab(lab)
+    hosts = opened.hosts
     machine = hosts.get(host)
     if machine is None:
         raise ConfigError(f"unknown host {host}", hint=f"hosts: {', '.join(hosts)}")
@@ -38,10 +41,16 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
     streams = _terminal()
     if as_json:
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
+    env = psql_env(machine.folder)
     try:
         if (enter := machine.folder / "enter").exists():  # the host is sealed
             command = [str(enter), "--", *command]
-        program = Program(command[0], command, "log/exec.log", env=psql_env(machine.folder))
+        elif build := lab_build(opened):
+            python, _, others = minimal_env(machine.folder)["PATH"].partition(":")
+            # A virtual environment's Python stays first, unless its directory has another PostgreSQL.
+            first = [build.bin_dir, python] if Path(python, "psql").exists() else [python, build.bin_dir]
+            env["PATH"] = ":".join(map(str, (*first, others)))
+        program = Program(command[0], command, "log/exec.log", env=env)
         process = await machine.attach(program, streams)
     except HostError as error:  # no such program, a host that is off
         raise UnavailableError(

@@ -17,6 +17,7 @@ from outlast.errors import ClusterError, ConfigError
 from outlast.hosts import certificates
 from outlast.hosts.base import Lab
 from outlast.hosts.runtimes import OwnLab
+from outlast.plugins.postgres.builds._clients import local_psql
 from outlast.plugins.postgres.builds.install import newest_psql
 from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
 from outlast.systems import credentials
@@ -73,8 +74,10 @@ async def psql(
     else:
         told = await _way_into_lab(opened, node, superuser=superuser)
     own = {} if database is None else {"PGDATABASE": database}
-    tls = is_attached or certificates.has_tls(opened.folder)
-    return await _run(told | own, node, arguments, as_json=as_json, tls=tls)
+    program = (
+        newest_psql(tls=True) if is_attached else local_psql(opened, tls=certificates.has_tls(opened.folder))
+    )
+    return await _run(told | own, node, [str(program), *arguments], as_json=as_json)
 
 
 async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
@@ -121,10 +124,7 @@ def _monitor_database(opened: OwnLab, service: str | None) -> str | None:
     return None
 
 
-async def _run(
-    env: Mapping[str, str], node: str | None, arguments: Sequence[str], *, as_json: bool, tls: bool
-) -> int:
-    argv = [str(newest_psql(tls=tls)), *arguments]
+async def _run(env: Mapping[str, str], node: str | None, argv: Sequence[str], *, as_json: bool) -> int:
     # psql talks to the person's own terminal; this process waits and passes its status on.
     done = await asyncio.to_thread(
         lambda: subprocess.run(

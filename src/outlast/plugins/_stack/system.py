@@ -29,6 +29,8 @@ from outlast.plugins._stack.reader import known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
 from outlast.plugins._stack.translation import model_of, with_fix
+from outlast.plugins.postgres.builds._clients import lab_build
+from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
 from outlast.sdk import (
@@ -127,6 +129,10 @@ class AsWrittenSystem(System[StackCluster]):
         )
         return replace(spec, differences=tuple(dict.fromkeys((*spec.differences, chosen))))
 
+    def postgres(self, spec: ClusterSpec) -> PostgresInstall:
+        """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""
+        return programs.postgres_for(stack_of(spec), spec.version)
+
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures of an assessment."""
         return tuple(StackFailures(spec).failures())
@@ -213,6 +219,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def populate(self, cluster: StackCluster, progress: Progress) -> None:
         """Load the dataset."""
+        lab_build(cluster.lab)  # noted now, because the files may change
         await load_dataset(cluster, progress)
 
 

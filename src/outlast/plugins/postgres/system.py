@@ -11,6 +11,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.history.assessment import UntestedItem
 from outlast.plugins.postgres.backups import backup
+from outlast.plugins.postgres.builds._clients import lab_build
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
@@ -89,6 +90,7 @@ class PostgresSystem(System[ClusterT]):
 
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Create the backup repository and load the dataset."""
+        lab_build(cluster.lab)  # noted now, so that psql starts quickly
         await backup.prepare_archive(cluster)
         await load_dataset(cluster, progress)
 

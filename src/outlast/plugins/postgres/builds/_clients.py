@@ -1,0 +1,78 @@
+"""Finds the client programs, such as psql, pg_dump and pgbench, that match a cluster's servers."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shutil
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from outlast.clusters import lookup
+from outlast.errors import ConfigError, UnavailableError
+from outlast.files import write_atomic
+from outlast.plugins.postgres.builds.install import PostgresInstall, find, installed, newest_psql
+
+if TYPE_CHECKING:
+    from outlast.config import ClusterSpec
+    from outlast.hosts.base import Lab
+    from outlast.systems.base import Cluster
+
+_NOTE: Final = "postgresql.json"
+
+
+def client_bin_dir(cluster: Cluster, version: str | None = None) -> Path | None:
+    """Return the directory of client programs to put first on a host's PATH, or None to leave PATH alone.
+
+    Args:
+        cluster: A lab's cluster gets its servers' own programs. An attached one gets the best on this machine.
+        version: What an attached cluster's servers report, such as ``17.4``, if the caller has asked them.
+    """
+    if not lookup.is_attached(cluster.lab.name):
+        build = lab_build(cluster.lab)
+        return build.bin_dir if build else None
+    major = (version or "").partition(".")[0]
+    # Production may require TLS, so a build without it never hides the user's own programs.
+    if matching := [build for build in installed() if build.is_version(major) and build.has_tls]:
+        return matching[0].bin_dir
+    if shutil.which("psql") and shutil.which("pgbench"):
+        return None
+    best = max(installed(), key=lambda build: (build.has_tls, build.is_version(major)), default=None)
+    return best.bin_dir if best else None
+
+
+def server_build(spec: ClusterSpec) -> PostgresInstall | None:
+    """Return the PostgreSQL that a lab of this cluster runs, if its system tells. Raises UnavailableError."""
+    from outlast.systems.registry import system  # here: it takes longer to import than psql takes to run
+
+    choose = getattr(system(spec.system), "postgres", None)
+    return choose(spec) if choose else None
+
+
+def lab_build(lab: Lab) -> PostgresInstall | None:
+    """Return the PostgreSQL that a lab runs, or None. The answer is kept in the lab until an upgrade changes it."""
+    with contextlib.suppress(ConfigError, UnavailableError):  # the lab is incomplete, or its build has gone
+        document = lookup.read_document(lab)
+        choice = [document.get("version"), document.get("bin")]
+        with contextlib.suppress(OSError, ValueError):
+            noted_choice, noted = json.loads((lab.folder / _NOTE).read_bytes())
+            if noted_choice == choice:
+                return PostgresInstall(**noted | {"bin_dir": Path(noted["bin_dir"])}) if noted else None
+        from outlast.config import read_stored_cluster  # here, as above
+
+        build = server_build(read_stored_cluster(lab.folder / lookup.SPEC_NAME))
+        with contextlib.suppress(OSError):
+            write_atomic(lab.folder / _NOTE, json.dumps([choice, build and asdict(build)], default=str))
+        return build
+    return None
+
+
+def local_psql(lab: Lab, *, tls: bool) -> Path:
+    """Return the psql on this machine that best matches a lab's servers. Raises UnavailableError."""
+    if build := lab_build(lab):
+        if build.image is None and (build.bin_dir / "psql").is_file():
+            return build.bin_dir / "psql"
+        with contextlib.suppress(UnavailableError):
+            return find(build.major, tls=tls).bin_dir / "psql"
+    return newest_psql(tls=tls)
