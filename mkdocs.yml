@@ -35,6 +35,7 @@ nav:
       - guides/review.md
       - guides/write-a-drill.md
       - guides/test-your-application.md
+      - guides/pytest.md
       - guides/driver-settings.md
       - guides/existing-cluster.md
       - guides/kubernetes.md

@@ -170,7 +170,7 @@ def python() -> str:
     """Return the Python API; mkdocstrings fills it in from the docstrings."""
     names = ("cluster", "Cluster", "OwnCluster", "Injected", "Limits", "Recording", "Recorded")
     judged = ("check", "Checked", "Finding", "Verdict")
-    how = "[Test your application](../guides/test-your-application.md) has examples."
+    how = "[Test with pytest](../guides/pytest.md) has examples."
     return f"# Python API\n\n{how}\n\n" + "".join(f"::: outlast.{name}\n\n" for name in (*names, *judged))
 
 

@@ -1,7 +1,7 @@
 """The pytest plugin: the fixture ``ha_cluster``, a real cluster that a test may break.
 
 Loaded by every pytest run in an environment that has outlast, so it imports nothing of the house until a test asks for
-a cluster. See docs/guides/test-your-application.md.
+a cluster. See docs/guides/pytest.md.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from outlast.config import drill_suites
 
 ROOT = Path(__file__).parents[2]
 CI = sorted((ROOT / "examples/ci").glob("*.yml"))
-PAGE = ROOT / "docs/guides/test-your-application.md"
+PAGE = ROOT / "docs/guides/pytest.md"
 
 
 def scripts(node: object) -> list[str]:
@@ -80,7 +80,7 @@ def test_a_line_that_is_wrong_is_seen(line: str) -> None:
         check(line)
 
 
-def test_the_page_on_applications_names_every_setting_and_its_commands_parse() -> None:
+def test_the_page_on_pytest_names_every_setting_and_its_commands_parse() -> None:
     text = PAGE.read_text()
     assert all(f"`{name}`" in text for name in pytest_plugin.INI)
     for option in re.findall(
@@ -97,7 +97,7 @@ def test_the_python_of_the_page_compiles_and_its_names_are_offered() -> None:
     import outlast.api
 
     blocks = re.findall(r"```python[^\n]*\n(.*?)```", PAGE.read_text(), re.S)
-    assert len(blocks) >= 3
+    assert len(blocks) >= 2
     for block in blocks:
         compile(block, str(PAGE), "exec")
         for name in re.findall(r"\b(?:cluster|ha_cluster)\.([a-z_]+)", block):

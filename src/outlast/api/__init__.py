@@ -1,7 +1,7 @@
 """Clusters for Python programs and tests: ``with outlast.cluster("patroni") as c``.
 
 These are synchronous wrappers around Outlast's asynchronous code, which runs in a background thread
-(``loop_thread``). See docs/guides/test-your-application.md.
+(``loop_thread``). See docs/guides/pytest.md.
 """
 
 from outlast.api.base import ClusterHandle as Cluster
