@@ -17,9 +17,10 @@ _ALWAYS_HELD: Final = ("name", "system", "nodes", "dcs", "services", "subnet", "
 _OF_AN_IMPORT: Final = ("differences", "accept_differences", "client_route", "production_manager")
 _NO_PLACE: Final = "the exported files have no equivalent setting"
 _REASONS: Final = {
-    **dict.fromkeys(("dataset", "dataset_rows", "sample_rows"), "no data is exported"),
+    **dict.fromkeys(("data", "dataset", "dataset_rows", "sample_rows"), "no data is exported"),
     **dict.fromkeys(
-        ("runtime", "image", "network", "production_version"), "this setting applies only to a lab"
+        ("runtime", "image", "network", "production_version", "extensions"),
+        "this setting applies only to a lab",
     ),
     "hostnames": "exported members advertise IP addresses instead of host names",
 }

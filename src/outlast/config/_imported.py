@@ -13,7 +13,7 @@ from outlast.history._lab_differences import LabDifference
 
 _TEST_EQUIPMENT: Final = (
     *("name", "ports", "ports_if_free", "disks", "wal_disks", "clocks", "runtime", "network"),
-    *("dataset", "dataset_rows", "sample_rows", "differences", "accept_differences"),
+    *("dataset", "dataset_rows", "sample_rows", "data", "extensions", "differences", "accept_differences"),
 )
 """The keys that equip a lab for a test and leave the cluster's configuration alone."""
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from pydantic import JsonValue
 
+from outlast.config._data_paths import anchored
 from outlast.config._imported import with_replacements
 from outlast.config._preset_members import fitted
 from outlast.config.choices import OFFLINE
@@ -219,7 +220,7 @@ def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) ->
         close = "".join(f"did you mean {name!r}? " for name in get_close_matches(str(source), names, n=1))
         hint = f"{close}{kind}s: {', '.join(names)}"
         raise ConfigError(f"no {kind} or file named {str(source)!r}", hint=hint)
-    return read_document(path)
+    return anchored(read_document(path), path.parent)
 
 
 def _is_file(path: FilePath) -> bool:

@@ -80,7 +80,7 @@ def _as_written(document: dict[str, Any]) -> ClusterSpec:
 
 def _section(key: str, value: Any) -> object:
     if (model := SECTIONS[key].model) is None:
-        return value
+        return tuple(value) if isinstance(value, list) else value
     return _made(
         model, {name: tuple(inner) if isinstance(inner, list) else inner for name, inner in value.items()}
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec, load_cluster
+from outlast.config._data_paths import require_loaded
 from outlast.registry import default_system
 from outlast.routes.registry import with_route
 from outlast.run.preflight import preflight
@@ -14,7 +15,9 @@ from outlast.run.request import RunRequest
 def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
     """Return the running lab's cluster, or the one that the user and the drill ask for. Raises ConfigError."""
     if request.lab is not None:
-        return lookup.attach(request.lab, lookup.LOOK).spec
+        running = lookup.attach(request.lab, lookup.LOOK).spec
+        require_loaded(drill.cluster.settings, running)
+        return running
     source = request.system or drill.cluster.preset or default_system()
     return load_cluster(source, request.cluster_overrides, needs=drill.cluster)
 

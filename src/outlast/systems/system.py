@@ -15,7 +15,7 @@ from typing import Generic, Protocol, TypeVar
 
 from outlast.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
 from outlast.history._review import ReviewItem
 from outlast.history.assessment import UntestedItem
 from outlast.hosts.base import Lab
@@ -89,6 +89,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
             raise ConfigError(
                 f"a dataset requires PostgreSQL servers, and {spec.system} has none", key="dataset"
             )
+        for key in ("data", "extensions"):
+            if spec.sections[key]:
+                raise UnsuitableError(
+                    f"{spec.system} does not support this setting", key=key, hint="remove it"
+                )
         check_dataset_rows(spec)
         if spec.backup:
             raise UnavailableError(f"backup=on requires PostgreSQL, which {spec.system} does not use")
@@ -131,6 +136,9 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Load the initial data while the standbys join. Services start afterwards."""
+
+    async def _load_data(self, cluster: ClusterT, progress: Progress) -> None:
+        """Load the user's own files into the healthy cluster, and wait until every member has their contents."""
 
     @abstractmethod
     def attach(self, lab: Lab, spec: ClusterSpec) -> ClusterT:

@@ -58,7 +58,7 @@ async def install(program: str, version: str | None, as_json: bool) -> None:
     else:
         say(
             f"version={build.major} selects {usual.version} ({usual.source}), unless that build is missing OpenSSL "
-            "or a required library"
+            "or a required library or extension"
         )
         say(f"to use this build instead, pass: --bin postgres={build.bin_dir}")
 

@@ -28,6 +28,7 @@ from outlast.config import (
     load_cluster,
     split_overrides,
 )
+from outlast.config._data_paths import require_loaded
 from outlast.config._imported import with_replacements
 from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError
@@ -250,7 +251,9 @@ def _of_case(case: Case, suite: Suite, request: RunRequest) -> _Member:
 def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> ClusterSpec:
     """Return the cluster for a drill, or for checks: what the person says outranks the drill and the suite."""
     if request.lab is not None:
-        return lookup.attach(request.lab, "load").spec
+        running = lookup.attach(request.lab, "load").spec
+        require_loaded(drill.cluster.settings if drill else {}, running)
+        return running
     needs = drill.cluster if drill is not None else None
     source = request.system or suite.system or (needs.preset if needs else None) or default_system()
     spec = load_cluster(source, [*suite.settings, *request.cluster_overrides], needs=needs)

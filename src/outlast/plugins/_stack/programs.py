@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from collections.abc import Sequence
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
@@ -92,7 +93,7 @@ def _on_host(path: Path) -> Path:
     )
 
 
-def postgres_for(stack: Stack, version: int | None) -> PostgresInstall:
+def postgres_for(stack: Stack, version: int | None, extensions: Sequence[str] = ()) -> PostgresInstall:
     """Return the PostgreSQL to run. Raises UnavailableError."""
     if running(stack, "repmgrd"):
         for layer in layers():
@@ -118,7 +119,7 @@ def postgres_for(stack: Stack, version: int | None) -> PostgresInstall:
         raise UnavailableError(
             f"this machine lacks PostgreSQL {version}; run: outlast install postgresql {version}"
         )
-    postgres = find(version, tls=uses_tls(stack), libraries=libraries)
+    postgres = find(version, tls=uses_tls(stack), libraries=libraries, _extensions=extensions)
     given = {Path(path).stem for host in stack.hosts for path in host.matching("*.so")}
     if lacking := [name for name in libraries if not postgres.has_library(name) and name not in given]:
         step = f"run: outlast install postgresql {postgres.major}"

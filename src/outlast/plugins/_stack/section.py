@@ -13,7 +13,7 @@ from outlast.config.traits import SystemTraits
 SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
 SETTABLE: Final = (
-    *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows"),
+    *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows", "data", "extensions"),
     *("ports", "ports_if_free", "clocks", "differences", "accept_differences"),
 )
 """The keys of a cluster file that the user's files do not decide."""

@@ -29,10 +29,14 @@ from outlast.plugins._stack.reader import known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
 from outlast.plugins._stack.translation import model_of, with_fix
+from outlast.plugins.postgres._own_data.check import check_data
+from outlast.plugins.postgres._own_data.load import load_data
 from outlast.plugins.postgres.builds._clients import lab_build
+from outlast.plugins.postgres.builds._extensions import require_extensions, with_extensions
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
+from outlast.plugins.postgres.section import _EXTENSIONS
 from outlast.sdk import (
     ClusterSpec,
     ConfigError,
@@ -110,15 +114,19 @@ class AsWrittenSystem(System[StackCluster]):
         return f"{lacking.message}; {lacking.hint}" if lacking else None
 
     def check(self, spec: ClusterSpec) -> None:
-        """Refuse rows that the dataset cannot generate."""
+        """Refuse rows that the dataset cannot generate, and data files that cannot be loaded."""
         check_dataset(spec)
+        check_data(spec)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch PostgreSQL if allowed, and record a version that differs from the one in the files."""
         if self.illegal(spec):
             return spec
-        if facts_of(spec)["manager"] != "repmgr":  # conda-forge's builds lack its extension
+        spec = with_extensions(spec, places := check_data(spec))
+        if not self._needs_own_build(spec):
             await provide_postgres(spec, progress)
+        supplied = {Path(path).stem for host in stack_of(spec).hosts for path in host.matching("*.control")}
+        require_extensions(spec, places, supplied)
         if (stated := version_of(stack_of(spec))) in (None, spec.version):
             return spec
         chosen = LabDifference(
@@ -131,7 +139,10 @@ class AsWrittenSystem(System[StackCluster]):
 
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
         """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""
-        return programs.postgres_for(stack_of(spec), spec.version)
+        return programs.postgres_for(stack_of(spec), spec.version, _EXTENSIONS.of(spec))
+
+    def _needs_own_build(self, spec: ClusterSpec) -> bool:
+        return facts_of(spec)["manager"] == "repmgr"  # conda-forge's builds lack its extension
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures of an assessment."""
@@ -202,7 +213,7 @@ class AsWrittenSystem(System[StackCluster]):
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
         """Make the hosts, and return once the cluster is healthy and takes writes at its entry point."""
         stack = stack_of(spec)
-        postgres = programs.postgres_for(stack, spec.version)
+        postgres = self.postgres(spec)
         fill_passwords(stack)
         passfile = _supply_passwords(lab, spec, stack).passfile
         await hosts.make_hosts(lab, stack, postgres)
@@ -221,6 +232,9 @@ class AsWrittenSystem(System[StackCluster]):
         """Load the dataset."""
         lab_build(cluster.lab)  # noted now, because the files may change
         await load_dataset(cluster, progress)
+
+    async def _load_data(self, cluster: StackCluster, progress: Progress) -> None:
+        await load_data(cluster, progress)
 
 
 async def _publish_entry(cluster: StackCluster) -> None:

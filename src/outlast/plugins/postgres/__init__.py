@@ -5,6 +5,8 @@ from outlast.registry import MachineProgram, Plugin
 PLUGIN = Plugin(
     sections={
         "dataset": ".section:DATASET",
+        "data": ".section:_DATA",
+        "extensions": ".section:_EXTENSIONS",
         "postgresql": ".section:POSTGRESQL",
         "haproxy": ".routes.haproxy_spec:HAPROXY_SECTION",
         "pgbouncer": ".section:PGBOUNCER_SECTION",

@@ -10,8 +10,11 @@ from typing import TYPE_CHECKING
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.history.assessment import UntestedItem
+from outlast.plugins.postgres._own_data.check import check_data
+from outlast.plugins.postgres._own_data.load import load_data
 from outlast.plugins.postgres.backups import backup
 from outlast.plugins.postgres.builds._clients import lab_build
+from outlast.plugins.postgres.builds._extensions import require_extensions, with_extensions
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
@@ -60,8 +63,9 @@ class PostgresSystem(System[ClusterT]):
     replication_mode = on_demand(".replication_mode:stated_mode")
 
     def check(self, spec: ClusterSpec) -> None:
-        """Refuse rows that the dataset cannot generate."""
+        """Refuse rows that the dataset cannot generate, and data files that cannot be loaded."""
         check_dataset(spec)
+        check_data(spec)
 
     def is_installed(self, spec: ClusterSpec) -> bool:
         """Return whether this machine has the cluster's PostgreSQL."""
@@ -73,8 +77,14 @@ class PostgresSystem(System[ClusterT]):
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""
+        spec = with_extensions(spec, places := check_data(spec))
         provided = spec if self.needs_extension else await provide_postgres(spec, progress)
-        return backup.with_archive(provided, folder)
+        prepared = backup.with_archive(provided, folder)
+        require_extensions(prepared, places)
+        return prepared
+
+    def _needs_own_build(self, spec: ClusterSpec) -> bool:
+        return self.needs_extension
 
     def server_build(self, spec: ClusterSpec) -> str:
         """Return ``postgres``."""
@@ -93,6 +103,9 @@ class PostgresSystem(System[ClusterT]):
         lab_build(cluster.lab)  # noted now, so that psql starts quickly
         await backup.prepare_archive(cluster)
         await load_dataset(cluster, progress)
+
+    async def _load_data(self, cluster: ClusterT, progress: Progress) -> None:
+        await load_data(cluster, progress)
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
         """Also count ``synchronous_standby_names`` that the user has set."""

@@ -117,6 +117,8 @@ def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
             "quota-backend-bytes" in ETCD.of(spec),
             "etcd's storage is not modelled",
         ),
+        ("data", spec.sections["data"], "no data is loaded"),
+        ("extensions", spec.sections["extensions"], "no PostgreSQL build is run"),
         ("dataset_rows", spec.dataset_rows, "the size of the database has no effect"),
     ):
         if is_used:

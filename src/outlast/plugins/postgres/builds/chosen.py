@@ -7,7 +7,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast.plugins.postgres.section import _EXTENSIONS, POSTGRESQL
 from outlast.systems.builds import own_program
 from outlast.systems.registry import system
 
@@ -27,7 +27,12 @@ def postgres_of(spec: ClusterSpec) -> PostgresInstall:
     """Return a cluster's PostgreSQL by its version, origin and needs. Raises UnavailableError."""
     libraries = preloaded_libraries(spec)
     return find(
-        spec.version, postgres_origin(spec), tls=spec.tls, libraries=libraries, prefer=spec.production_version
+        spec.version,
+        postgres_origin(spec),
+        tls=spec.tls,
+        libraries=libraries,
+        prefer=spec.production_version,
+        _extensions=_EXTENSIONS.of(spec),
     )
 
 

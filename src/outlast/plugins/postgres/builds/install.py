@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
-from outlast.hosts.runtimes import image_files
+from outlast.hosts.runtimes import image_files, image_output
 from outlast.hosts.state import cache_folder
 from outlast.systems.programs import self_description
 
@@ -67,6 +67,21 @@ class PostgresInstall:
         """Whether it has a loadable module, named without ``.so``."""
         lib = self.bin_dir.parent / "lib"
         return any(_is_file(folder / f"{name}.so", self.image) for folder in (lib / "postgresql", lib))
+
+    def _lacking(self, extensions: Sequence[str]) -> list[str]:
+        """Return those of some extensions that it lacks; none if its directory of extensions cannot be found."""
+        prefix = self.bin_dir.parent
+        shares = [prefix / "share" / part for part in ("", "postgresql", "pgsql")]
+        if prefix.parent == Path("/usr/lib/postgresql"):
+            shares.insert(0, Path("/usr/share/postgresql", prefix.name))
+        for share in shares if extensions else ():
+            if self.image:
+                files = image_output(self.image, "ls", str(share / "extension")).split()
+            else:
+                files = [file.name for file in share.glob("extension/*.control")]
+            if "plpgsql.control" in files:
+                return [name for name in extensions if f"{name}.control" not in files]
+        return []
 
     def programs(self) -> list[Path]:
         """Return all files of its bin_dir."""
@@ -122,6 +137,7 @@ def find(
     tls: bool = False,
     libraries: Sequence[str] = (),
     prefer: str | None = None,
+    _extensions: Sequence[str] = (),
 ) -> PostgresInstall:
     """Return the PostgreSQL to use: the newest of that major version, or of all when version is None.
 
@@ -133,6 +149,7 @@ def find(
         tls: It must have been built with OpenSSL.
         libraries: Among the builds of one major version, one that has these wins.
         prefer: Among those, this exact version wins.
+        _extensions: They count like libraries.
 
     Raises:
         UnavailableError: There is none; the message names what there is.
@@ -149,6 +166,7 @@ def find(
         (install for install in candidates if install.major == major),
         key=lambda build: (
             not all(map(build.has_library, libraries)),
+            len(build._lacking(_extensions)),
             build.version != prefer,
             version is None and build.source != "wheel",
             build.source == FETCHED,

@@ -18,6 +18,8 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.pace import scaled
+from outlast.plugins.postgres._own_data.source import stamp
+from outlast.plugins.postgres.section import _DATA
 from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasServers
 
@@ -65,7 +67,7 @@ _CONTENTS: Final = "\nUNION ALL ".join(
         "SELECT 'tables', (oid, relowner, relacl, reloptions, relrowsecurity, query_to_xml("
         "format('SELECT count(*), sum(hashtext(entry::text)) FROM %s AS entry', oid::regclass), "
         "false, true, ''))::text "
-        "FROM pg_class WHERE oid >= 16384 AND relkind = 'r' AND relpersistence <> 't'",
+        "FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'm') AND relispopulated AND relpersistence <> 't'",
     ]
 )
 # The settings that are left out follow a node's role, so a failover changes them, or are the paths of files whose
@@ -136,7 +138,8 @@ async def _facts(cluster: Cluster, primary: str) -> dict[str, Rows]:
     nodes = [node.name for node in cluster.spec.nodes]
     settings = await asyncio.gather(*(_rows(cluster, node, _SETTINGS) for node in nodes))
     contents = await _rows(cluster, primary, f"{_CONTENTS} UNION ALL {_OBJECTS}")
-    return {**dict(zip(nodes, settings, strict=True)), "the database": contents}
+    files = frozenset((path, stamp(path)) for path in _DATA.of(cluster.spec))
+    return {**dict(zip(nodes, settings, strict=True)), "the database": contents, "the data files": files}
 
 
 async def _rows(cluster: Cluster, node: str, query: str) -> Rows:

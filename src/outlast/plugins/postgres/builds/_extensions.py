@@ -1,0 +1,141 @@
+"""Names the extensions that a cluster's PostgreSQL lacks, and how to get a build that has them."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast import extras
+from outlast.config import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.plugins.postgres.builds._clients import server_build
+from outlast.plugins.postgres.builds.chosen import preloaded_libraries
+from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, NEWEST_MAJOR, PostgresInstall, installed
+from outlast.plugins.postgres.builds.packages import _distribution_major
+from outlast.plugins.postgres.section import _EXTENSIONS
+from outlast.systems.registry import system
+
+_FETCHED: Final = frozenset({
+    "amcheck", "autoinc", "bloom", "btree_gin", "btree_gist", "citext", "cube", "dblink", "dict_int", "dict_xsyn",
+    "earthdistance", "file_fdw", "fuzzystrmatch", "hstore", "insert_username", "intagg", "intarray", "isn", "lo",
+    "ltree", "moddatetime", "pageinspect", "pg_buffercache", "pg_freespacemap", "pg_prewarm", "pg_stat_statements",
+    "pg_trgm", "pg_visibility", "pgcrypto", "pgrowlocks", "pgstattuple", "plpgsql", "postgres_fdw", "refint", "seg",
+    "sslinfo", "tablefunc", "tcn", "tsm_system_rows", "tsm_system_time", "unaccent", "uuid-ossp", "xml2",
+})  # fmt: skip
+"""The extensions of every build from ``outlast install postgresql``."""
+_FETCHED_IN: Final = {
+    "adminpack": range(17),
+    "old_snapshot": range(14, 17),
+    "pg_surgery": range(14, 100),
+    "pg_walinspect": range(15, 100),
+    "pg_logicalinspect": range(18, 100),
+}
+_DEBIAN_PACKAGES: Final = {
+    **dict.fromkeys(("postgis", "postgis_raster", "postgis_topology"), "postgresql-{}-postgis-3"),
+    "pg_cron": "postgresql-{}-cron",
+    "pg_partman": "postgresql-{}-partman",
+    "pg_repack": "postgresql-{}-repack",
+    "pgaudit": "postgresql-{}-pgaudit",
+    "plperl": "postgresql-plperl-{}",
+    "plpython3u": "postgresql-plpython3-{}",
+}
+
+
+def are_fetchable(names: Sequence[str], major: int) -> bool:
+    """Return whether the fetched build of a major version has all these extensions."""
+    return all(name in _FETCHED or major in _FETCHED_IN.get(name, ()) for name in names)
+
+
+def with_extensions(spec: ClusterSpec, names: Collection[str]) -> ClusterSpec:
+    """Return a cluster whose build must also have these extensions."""
+    wanted = tuple(dict.fromkeys((*_EXTENSIONS.of(spec), *names)))
+    return spec if wanted == _EXTENSIONS.of(spec) else _EXTENSIONS.replace(spec, wanted)
+
+
+def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: Collection[str] = ()) -> None:
+    """Raise UnavailableError if the cluster's PostgreSQL lacks one of its extensions.
+
+    Args:
+        spec: The cluster.
+        places: The file and line that creates each extension, where one does.
+        supplied: Extensions that the hosts get from the user's own files.
+    """
+    wanted = [name for name in _EXTENSIONS.of(spec) if name not in supplied]
+    if wanted and (build := _build(spec)) and (lacking := build._lacking(wanted)):
+        raise UnavailableError(
+            f"{places.get(lacking[0], _EXTENSIONS.key)}: {described_lack(build, lacking)}",
+            hint=extension_advice(lacking[0], spec),
+        )
+
+
+def described_lack(build: PostgresInstall, names: Sequence[str]) -> str:
+    """Return a sentence that names a build and the extensions that it lacks."""
+    noun = "extension" if len(names) == 1 else "extensions"
+    return f"PostgreSQL {build.version} ({build.source}) does not include the {noun} {', '.join(names)}"
+
+
+def extension_advice(name: str, spec: ClusterSpec) -> str:
+    """Return how to get a cluster like this one that has an extension: what to install, and what to set."""
+    try:
+        wanting = with_extensions(spec, [name])
+    except ValueError:
+        return f"check the name of the extension {name!r}"
+    names, build = _EXTENSIONS.of(wanting), _build(wanting)
+    if build is None:
+        return f"install the extension {name} on every server of the cluster"
+    if build.image:
+        return f"add {name} to the image {build.image}, or choose an image that has it with --image"
+    if build.source == BUILD:
+        return f"install {name} into your build in {build.bin_dir.parent}, or choose another build with --bin"
+    listed = names[0] if len(names) == 1 else f"[{', '.join(names)}]"
+    setting = "" if wanting is spec else f" --set {shlex.quote(f'{_EXTENSIONS.key}={listed}')}"
+    if not build._lacking(names):
+        if build == _build(spec):
+            return f"check that {name} is installed for the PostgreSQL in {build.bin_dir}"
+        return f"PostgreSQL {build.version} ({build.source}) has {name}; to select it, add{setting}"
+    if can_fetch(wanting, build.major):
+        extra = f"{error.hint} && " if (error := extras.missing("fetch")) else ""
+        then = f"to select that build, add{setting}" if setting else "the lab then selects that build"
+        return f"to get {name}, run: {extra}outlast install postgresql {build.major}; {then}"
+    for major in dict.fromkeys(other.major for other in installed() if not other._lacking(names)):
+        if (other := _build(wanting, major)) and not other._lacking(names):
+            found = f"PostgreSQL {other.version} ({other.source}) has {name}"
+            return f"{found}; to select it, add --set version={major}{setting}"
+    return _package_advice(names, setting, spec)
+
+
+def can_fetch(spec: ClusterSpec, major: int) -> bool:
+    """Return whether a fetched build has all that the cluster needs."""
+    needs_own = getattr(system(spec.system), "_needs_own_build", None)
+    return (
+        are_fetchable(_EXTENSIONS.of(spec), major)
+        and CONTRIB.issuperset(preloaded_libraries(spec))
+        and not (needs_own and needs_own(spec))
+    )
+
+
+def _package_advice(names: Sequence[str], setting: str, spec: ClusterSpec) -> str:
+    major = _distribution_major()
+    others = [name for name in names if not are_fetchable([name], major or NEWEST_MAJOR)]
+    start = f"outlast install has no build for this cluster with {' and '.join(names)}"
+    if major and others and all(name in _DEBIAN_PACKAGES for name in others):
+        packages = " ".join(dict.fromkeys(_DEBIAN_PACKAGES[name].format(major) for name in others))
+        return f"{start}; run: apt-get install {packages}; to select that build, add --set version={major}{setting}"
+    own = (
+        ""
+        if spec.traits.runs_user_files
+        else ", or use your own build with --bin postgres=DIR or --image IMAGE"
+    )
+    return (
+        f"{start}; install {', '.join(others or names)} for a PostgreSQL from this machine's package manager and "
+        f"add --set version=N{setting}{own}"
+    )
+
+
+def _build(spec: ClusterSpec, major: int | None = None) -> PostgresInstall | None:
+    try:
+        return server_build(replace(spec, version=major) if major else spec)
+    except (UnavailableError, ValueError):
+        return None
