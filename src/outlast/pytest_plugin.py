@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import os
 import shlex
 import sys
 import warnings
@@ -84,7 +85,7 @@ class ClusterRequest:
     @classmethod
     def of(cls, what: str = DEFAULT_SYSTEM, scope: str | None = None, **settings: Any) -> ClusterRequest:
         """Return what the arguments of the marker say."""
-        return cls(what, json.dumps(settings, sort_keys=True))
+        return cls(what, json.dumps(settings, sort_keys=True, default=os.fspath))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -374,6 +375,12 @@ def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
     limits, settings = _limits(config), _settings(wanted, config)
     if not isinstance(reuse := settings.pop("reuse", False), bool):
         raise ConfigError(f"must be true or false, got {reuse!r}", key="reuse")
+    if settings.get("data") and (_lab(config) or _dsn(config)):
+        from outlast.clusters import lookup
+        from outlast.config._data_paths import require_loaded
+
+        is_own = _lab(config) and not config.getoption("ha_attach")
+        require_loaded(settings, lookup.attach(_lab(config), lookup.LOOK).spec if is_own else None)
     # Unlike the other settings, this one is not about the cluster, so it holds on one that is up already.
     faults = {key: settings[key] for key in ("fast_forward",) if key in settings}
     if file := config.getoption("ha_attach"):

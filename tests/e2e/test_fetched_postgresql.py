@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from pathlib import Path
 
 import pytest
 from program import outlast
+
+from outlast.config import load_cluster
+from outlast.plugins.postgres.builds import install
+from outlast.plugins.postgres.builds._extensions import extension_advice
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
@@ -58,3 +64,29 @@ def test_a_fetched_version_survives_the_loss_of_its_primary(major: int, sets: tu
     assert (done.json["verdict"], done.json["acked_lost"]) == ("pass", 0)
     assert done.json["postgresql_version"].startswith(f"{major}.")
     assert (done.json["version_warning"] is None) == (major == 17)
+
+
+def test_the_advice_for_a_missing_extension_works_as_printed(tmp_path: Path) -> None:
+    install.installed.cache_clear()
+    advice = extension_advice("pgcrypto", load_cluster("streaming"))
+    install.installed.cache_clear()
+    (script := tmp_path / "shop.sql").write_text("CREATE EXTENSION pg_trgm;")
+    up = ("up", "streaming", "--set", "nodes=1", "--set", "sync=off", "--set", "ports={}")
+    data = ["--set", f"data={script}"]
+    for command in re.findall(r"run: outlast ([^;]+)", advice):  # none if the machine has such a build
+        refused = outlast(*up, *data)
+        assert refused.code == 64
+        assert f"extension pg_trgm; to fetch it from conda-forge, run: outlast {command}" in refused.err
+        assert outlast(*command.split(), timeout_s=400).code == 0
+    for settings, query in (
+        (
+            shlex.split(advice.rpartition(", add ")[2]),
+            "CREATE EXTENSION pgcrypto; SELECT length(gen_random_bytes(1))",
+        ),
+        (data, "SELECT similarity('a', 'a')"),
+    ):
+        try:
+            assert (done := outlast(*up, *settings)).code == 0, done.err
+            assert outlast("psql", "--", "-qAtc", query).out == "1\n"
+        finally:
+            outlast("down", "--all")

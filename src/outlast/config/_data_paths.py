@@ -11,7 +11,7 @@ from pydantic import JsonValue
 
 from outlast.config.document import Document
 from outlast.config.sections import SECTIONS, HasSections
-from outlast.errors import UnsuitableError
+from outlast.errors import ConfigError
 
 KEY: Final = "data"
 
@@ -35,7 +35,7 @@ def anchored(document: Document, directory: Path) -> Document:
 
 
 def require_loaded(settings: Mapping[str, JsonValue], running: HasSections | None) -> None:
-    """Raise UnsuitableError if settings ask for other data than a running cluster has. None is not a lab."""
+    """Raise ConfigError if settings ask for other data than a running cluster has. None is not a lab."""
     if not (wanted := settings.get(KEY)):
         return
     try:
@@ -43,7 +43,7 @@ def require_loaded(settings: Mapping[str, JsonValue], running: HasSections | Non
     except ValueError:
         is_loaded = False
     if not is_loaded:
-        raise UnsuitableError(
+        raise ConfigError(
             "files are loaded only when a lab starts, never into a running lab or an attached cluster",
             key=KEY,
             hint="use a new lab, or remove this setting",

@@ -30,6 +30,7 @@ from outlast.config import load_any, split_overrides
 from outlast.errors import ConfigError
 from outlast.experiments.drill_formats import format_of
 from outlast.history.wording import plural
+from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres.datasets.load import check_dataset
 from outlast.run.by_hand import BY_HAND
 
@@ -79,6 +80,7 @@ def validate(file: str, options: ValidateOptions) -> None:
             )
         for spec in loaded:
             check_dataset(spec)
+            check_data(spec)
             if illegal := spec_refusal(spec):
                 raise ConfigError(illegal, file=file)
         warn_of_differences(loaded)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,7 +21,7 @@ from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.builds.running_version import running_version
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast.plugins.postgres.section import _EXTENSIONS, POSTGRESQL
 from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
@@ -78,6 +79,9 @@ class PostgresSystem(System[ClusterT]):
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""
         spec = with_extensions(spec, places := check_data(spec))
+        if spec.backup and _EXTENSIONS.of(spec) and self.is_installed(spec):
+            # pgBackRest decides which version must have the extensions.
+            spec = replace(spec, version=backup.with_archive(spec, folder).version)
         provided = spec if self.needs_extension else await provide_postgres(spec, progress)
         prepared = backup.with_archive(provided, folder)
         require_extensions(prepared, places)

@@ -27,7 +27,8 @@ _IN_NO_DATABASE: Final = (
 )
 _EXTENSION: Final = rf"CREATE\s+EXTENSION\s+(?:IF\s+NOT\s+EXISTS\s+)?({NAME})"
 _CONNECTS_OUT: Final = (
-    r"(?:DO\b.*?)?CREATE\s+(?:SERVER\b|EXTENSION\s+(?:IF\s+NOT\s+EXISTS\s+)?\"?"
+    r"DO\b.*?CREATE\s+SUBSCRIPTION\b"
+    r"|(?:DO\b.*?)?CREATE\s+(?:SERVER\b|EXTENSION\s+(?:IF\s+NOT\s+EXISTS\s+)?\"?"
     r"(?:dblink|http|pg_net|pg_cron|pglogical|plproxy|plsh|pl\w+u|\w+_fdw)\b)"
 )
 _INLINE_ROWS: Final = "put the rows into the file after COPY ... FROM stdin, as pg_dump does"

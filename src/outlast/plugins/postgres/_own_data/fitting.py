@@ -19,7 +19,10 @@ _SKIPPED: Final = {
 _ROLE: Final = (
     rf"(?:CREATE|ALTER|DROP)\s+(?:ROLE|USER)\s+(?:IF\s+EXISTS\s+)?({NAME})(\s+(?:IN\s+DATABASE|SET|RESET)\b)?"
 )
-_DATABASE: Final = rf"(?:ALTER|ALTER\s+(?:ROLE|USER)\s+{NAME}\s+IN|(?:COMMENT|GRANT|REVOKE)[\w\s,]*\sON)\s+DATABASE\s+({NAME})"
+_DATABASE: Final = (
+    rf"(?:ALTER|ALTER\s+(?:ROLE|USER)\s+{NAME}\s+IN|(?:COMMENT|GRANT|REVOKE)[\w\s,]*\sON)"
+    rf"\s+DATABASE\s+({NAME})"
+)
 _OWNER: Final = (
     r"(?:ALTER\s(?!\s*(?:EVENT|FOREIGN\s+DATA)\s).*\sOWNER\s+TO|CREATE\s+SCHEMA\s.*\sAUTHORIZATION"
     rf"|SET\s+(?:SESSION\s+AUTHORIZATION|ROLE(?:\s+TO)?))\s+({NAME}|'[^']+')$"

@@ -186,9 +186,8 @@ class _DataLoader:
                             f"{file.place(self._statement.line)}: {self._primary} closed the connection while loading",
                             hint="check that the lab has enough disk space and memory for the data and its WAL",
                         ) from error
-                    raise self._explained(
-                        error, file, script
-                    ) from None  # the server's error may quote secrets
+                    # The server's whole error may quote secrets.
+                    raise self._explained(error, file, script) from None
                 finally:
                     await connection.close()
         if script.is_unfinished:
@@ -204,9 +203,8 @@ class _DataLoader:
         reconnects, begun_line = False, 0
         for statement in statements:
             self._statement = statement
-            refuse_unsupported(
-                file, statement, self._spec.runtime
-            )  # the file may have changed since its check
+            # The file may have changed since its check.
+            refuse_unsupported(file, statement, self._spec.runtime)
             if reconnects := bool(statement.match(CONNECT)):
                 break
             if (text := fitting.fitted(statement)) is None:
@@ -244,6 +242,9 @@ class _DataLoader:
                     raw(f"SET LOCAL lock_timeout = '10s'; CREATE ROLE {identifier(role[1])}")
                 )
                 self._added_roles.append(role[1])
+                # An open transaction notices a new role only when it takes a lock that it does not hold yet.
+                async with connection.transaction(force_rollback=True):
+                    await connection.execute("LOCK pg_catalog.pg_ts_template IN ACCESS SHARE MODE")
             else:
                 return
 
