@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import subprocess
 from pathlib import Path
@@ -11,8 +12,10 @@ import pytest
 from program import outlast, outlast_in_process
 
 from outlast import api
+from outlast.clusters import lookup
 from outlast.hosts.state import labs_folder
 from outlast.plugins.postgres.builds.install import find
+from outlast.plugins.postgres.servers.baseline import take_baseline
 
 pytestmark = pytest.mark.lab
 
@@ -27,15 +30,19 @@ CREATE FUNCTION {0}.total() RETURNS bigint BEGIN ATOMIC SELECT count(*) FROM {0}
 ALTER FUNCTION {0}.total() OWNER TO postgres;
 REVOKE ALL ON FUNCTION {0}.total() FROM PUBLIC;
 INSERT INTO {0}.orders (note) SELECT E'é;\\n\\\\.' FROM generate_series(1, 20000);
+CREATE MATERIALIZED VIEW {0}.totals AS SELECT {0}.total();
+ALTER MATERIALIZED VIEW {0}.totals OWNER TO dba;
+REFRESH MATERIALIZED VIEW {0}.totals;
 """
 GLOBALS = """
+CREATE ROLE "Shop Owner";
 CREATE ROLE postgres;
 ALTER ROLE postgres PASSWORD 'another';
 ALTER DATABASE production SET work_mem = '7MB';
 CREATE SUBSCRIPTION feed CONNECTION 'host=127.0.0.1' PUBLICATION feed;
 """
 FORMATS = {
-    "plain": ["--create", "--clean", "--if-exists"],
+    "plain": ["--create", "--clean"],
     "gzipped": ["-Z1", "--rows-per-insert=500"],
     "custom": ["-Fc"],
     "tar": ["-Ft"],
@@ -65,6 +72,11 @@ def test_every_format_of_a_newer_pg_dump_is_loaded_replicated_and_usable(tmp_pat
                 assert db.execute(f"INSERT INTO {name}.orders DEFAULT VALUES RETURNING id").fetchone() == (
                     20001,
                 )
+        before = asyncio.run(take_baseline(lookup.attach(cluster.name)))  # decides whether a lab is reused
+        with psycopg.connect(cluster.dsn()) as db:
+            db.execute("UPDATE plain.orders SET paid = true WHERE id = 1")
+        after = asyncio.run(take_baseline(lookup.attach(cluster.name)))
+        assert [kind for kind, _ in after.facts["the database"] - before.facts["the database"]] == ["tables"]
         lab = ("--lab", cluster.name)
         assert "(PostgreSQL) 16." in outlast("psql", *lab, "--", "--version").out
         assert "(PostgreSQL) 16." in outlast("exec", *lab, "pg-node-2", "--", "pg_dump", "--version").out

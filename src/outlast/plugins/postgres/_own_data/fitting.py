@@ -24,8 +24,8 @@ _DATABASE: Final = (
     rf"\s+DATABASE\s+({NAME})"
 )
 _OWNER: Final = (
-    r"(?:ALTER\s(?!\s*(?:EVENT|FOREIGN\s+DATA)\s).*\sOWNER\s+TO|CREATE\s+SCHEMA\s.*\sAUTHORIZATION"
-    rf"|SET\s+(?:SESSION\s+AUTHORIZATION|ROLE(?:\s+TO)?))\s+({NAME}|'[^']+')$"
+    rf"(?:ALTER\s.*\sOWNER\s+TO|CREATE\s+SCHEMA\s+(?:IF\s+NOT\s+EXISTS\s+)?{NAME}\s+AUTHORIZATION"
+    rf"|SET\s+(?:SESSION\s+AUTHORIZATION|ROLE(?:\s+TO)?))\s+(?!NONE$|CURRENT_USER$|pg_)({NAME}|'[^']+')$"
 )
 
 
@@ -35,14 +35,17 @@ class LabFitting:
 
     Attributes:
         database: The application's database, which stands in for the file's.
-        user: The application's role, which gets what the file gives to the lab's other roles.
+        user: The application's role, which stands in for every owner that the files do not create. A dump lacks
+            its owners' memberships and attributes, so their views and foreign keys might not work.
         roles: The roles that the lab had before loading. Its programs depend on them.
+        created: The roles that the files have created.
         skipped: What was left out, each with the line of its first statement.
     """
 
     database: str
     user: str
     roles: frozenset[str]
+    created: set[str] = field(default_factory=set)
     skipped: dict[str, int] = field(default_factory=dict)
 
     def fitted(self, statement: SqlStatement) -> str | None:
@@ -61,8 +64,11 @@ class LabFitting:
             return f"SET SESSION AUTHORIZATION {identifier(self.user)}"
         if database := statement.match(_DATABASE):
             return _renamed(database, self.database)
-        if (owner := statement.match(_OWNER)) and unquoted(owner[1]) in self.roles:
+        if (owner := statement.match(_OWNER)) and unquoted(owner[1]) not in self.created - self.roles:
             return _renamed(owner, self.user)
+        self.created.update(
+            map(unquoted, re.findall(rf"(?i)\bCREATE\s+(?:ROLE|USER)\s+({NAME})", statement.text))
+        )
         return statement.text
 
     def _left_out(self, statement: SqlStatement) -> str | None:

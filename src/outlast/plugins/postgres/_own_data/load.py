@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -62,6 +61,14 @@ SELECT CASE WHEN NOT pg_is_in_recovery() THEN 0
 _NO_ROLE: Final = re.compile(r'role "(.+)" does not exist')
 _NO_EXTENSION: Final = re.compile(
     r'extension "(.+)" is not available|extension control file ".*/(.+)\.control"'
+)
+_CLEANS: Final = r"DROP\b|ALTER TABLE .* DROP (?:CONSTRAINT|DEFAULT)\b|SELECT pg_catalog\.lo_unlink"
+"""What ``pg_dump --clean`` starts with. A new lab has none of those objects."""
+_NOT_THERE: Final = (
+    psycopg.errors.UndefinedTable,
+    psycopg.errors.UndefinedObject,
+    psycopg.errors.UndefinedFunction,
+    psycopg.errors.InvalidSchemaName,
 )
 _MAY_NAME_ROLE: Final = (
     r"(?:ALTER|CREATE|GRANT|REVOKE|DO|SET\s+(?:LOCAL\s+)?(?:ROLE|SESSION\s+AUTHORIZATION))\b"
@@ -146,10 +153,9 @@ class _DataLoader:
         roles = frozenset(await query("SELECT rolname FROM pg_roles WHERE rolname !~ '^pg_'"))
         superusers = await query("SELECT rolname FROM pg_roles WHERE rolsuper")
         await query(f"ALTER ROLE {user} SUPERUSER")
+        fitting = LabFitting(self._spec.database, self._spec.user, roles)
         for path in _DATA.of(self._spec):
-            await self._load_file(
-                DataFile.at(Path(path)), LabFitting(self._spec.database, self._spec.user, roles)
-            )
+            await self._load_file(DataFile.at(Path(path)), fitting)
         if self._spec.user not in superusers:
             await query(f"ALTER ROLE {user} NOSUPERUSER")
         if self._added_roles:
@@ -171,11 +177,11 @@ class _DataLoader:
         self._progress(f"loading {file.path.name} into the database {self._spec.database}")
         with file.lines() as lines:
             script = SqlScript(file, lines)
-            statements, has_more = iter(script), True
+            has_more = True
             while has_more:
                 connection = await _connect(self._cluster, self._primary)
                 try:
-                    session = self._session(connection, file, statements, fitting)
+                    session = self._session(connection, file, script, fitting)
                     has_more = await within(connection, session, scaled(FILE_TIMEOUT_S))
                 except TimeoutError as error:
                     message = f"loading did not finish within {scaled(FILE_TIMEOUT_S):.0f} s"
@@ -194,14 +200,15 @@ class _DataLoader:
             self._progress(f"warning: {file.path} lacks pg_dump's closing comment, so it may be incomplete")
         for what, line in fitting.skipped.items():
             self._progress(f"{file.place(line) if file.encoding else file.path}: left out {what}")
+        fitting.skipped.clear()
 
     async def _session(
-        self, connection: Connection, file: DataFile, statements: Iterator[SqlStatement], fitting: LabFitting
+        self, connection: Connection, file: DataFile, script: SqlScript, fitting: LabFitting
     ) -> bool:
         """Run statements until the file connects again or ends. Return whether it connects again."""
         await connection.execute(raw(f"{_SESSION}; SET SESSION AUTHORIZATION {self._user}"))
         reconnects, begun_line = False, 0
-        for statement in statements:
+        for statement in script:
             self._statement = statement
             # The file may have changed since its check.
             refuse_unsupported(file, statement, self._spec.runtime)
@@ -214,6 +221,9 @@ class _DataLoader:
                     for chunk in statement.rows:
                         await copy.write(chunk)
                         await _flush(connection)
+            elif script.is_unfinished and not begun_line and statement.match(_CLEANS):
+                with contextlib.suppress(*_NOT_THERE):
+                    await connection.execute(raw(text))
             elif statement.match(_MAY_NAME_ROLE):
                 await self._run_adding_roles(connection, text, in_transaction=bool(begun_line))
             else:
@@ -263,8 +273,6 @@ class _DataLoader:
             hint = "save the file as UTF-8, or start it with its encoding, as in SET client_encoding = 'WIN1252';"
         elif isinstance(error, psycopg.errors.DuplicateTable) and (dataset := DATASET.of(self._spec)):
             hint = f"this cluster also loads the dataset {dataset}; to leave that out, add --set dataset=null"
-        elif statement.match(r"DROP\b|ALTER\s+TABLE\s.*\sDROP\b") and script.dumped_major:
-            hint = "a lab starts empty, so run pg_dump without --clean, or add --if-exists"
         elif (dumped := script.dumped_major) and dumped != major and dumped >= OLDEST_MAJOR:
             hint = (
                 f"the dump is from PostgreSQL {dumped}, but the lab runs {major}; try --set version={dumped}"

@@ -40,7 +40,7 @@ def unquoted(name: str) -> str:
 
 
 class SqlScript:
-    """The statements of one file. Iteration raises ConfigError for a file that ends too early.
+    """The statements of one file. Iteration resumes where it stopped, and raises ConfigError if the file ends early.
 
     Attributes:
         dumped_major: The version of the server that pg_dump read, once its header has been passed.

@@ -54,6 +54,9 @@ _CATALOGS: Final = (
     *("pg_event_trigger", "pg_trigger", "pg_policy", "pg_index", "pg_attrdef", "pg_prepared_xacts"),
     *("pg_largeobject_metadata", "pg_foreign_server"),
 )
+_FROM_TABLES: Final = (
+    "FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'm') AND relispopulated AND relpersistence <> 't'"
+)
 _CONTENTS: Final = "\nUNION ALL ".join(
     [
         *(f"SELECT '{name}', md5(entry::text) FROM {name} AS entry" for name in _CATALOGS),
@@ -64,12 +67,14 @@ _CONTENTS: Final = "\nUNION ALL ".join(
         "SELECT 'constraints', oid::text FROM pg_constraint WHERE oid >= 16384",
         "SELECT 'columns', (attrelid, attname, atttypid, attnotnull)::text FROM pg_attribute "
         "JOIN pg_class ON pg_class.oid = attrelid WHERE attrelid >= 16384 AND relpersistence <> 't'",
-        "SELECT 'tables', (oid, relowner, relacl, reloptions, relrowsecurity, query_to_xml("
-        "format('SELECT count(*), sum(hashtext(entry::text)) FROM %s AS entry', oid::regclass), "
-        "false, true, ''))::text "
-        "FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'm') AND relispopulated AND relpersistence <> 't'",
+        "SELECT 'tables', (oid, relowner, relacl, reloptions, relrowsecurity)::text " + _FROM_TABLES,
     ]
 )
+# Returns a query for each table. query_to_xml could run them at once, but the bundled PostgreSQL has no XML support.
+_ROW_QUERIES: Final = f"""
+SELECT format($$SELECT 'tables', (%s, count(*), sum(hashtext(ROW(entry.*)::text)))::text FROM %s AS entry$$,
+              oid, oid::regclass) {_FROM_TABLES}
+"""
 # The settings that are left out follow a node's role, so a failover changes them, or are the paths of files whose
 # rules are compared instead.
 _SETTINGS: Final = f"""
@@ -137,7 +142,8 @@ async def _healthy_primary(cluster: Cluster) -> str:
 async def _facts(cluster: Cluster, primary: str) -> dict[str, Rows]:
     nodes = [node.name for node in cluster.spec.nodes]
     settings = await asyncio.gather(*(_rows(cluster, node, _SETTINGS) for node in nodes))
-    contents = await _rows(cluster, primary, f"{_CONTENTS} UNION ALL {_OBJECTS}")
+    tables = [query for (query,) in await _rows(cluster, primary, _ROW_QUERIES)]
+    contents = await _rows(cluster, primary, " UNION ALL ".join([_CONTENTS, _OBJECTS, *tables]))
     files = frozenset((path, stamp(path)) for path in _DATA.of(cluster.spec))
     return {**dict(zip(nodes, settings, strict=True)), "the database": contents, "the data files": files}
 
