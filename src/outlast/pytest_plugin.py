@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import inspect
 import json
 import shlex
 import sys
@@ -15,6 +16,7 @@ import warnings
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from functools import cache
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, NoReturn
 from weakref import WeakKeyDictionary
@@ -27,6 +29,8 @@ if TYPE_CHECKING:
     from outlast.api import Cluster, Limits, OwnCluster
 
 FIXTURE: Final = "ha_cluster"
+_DJANGO_PLUGIN: Final = "outlast-django"
+_DJANGO_RECIPE: Final = "To run Django on the cluster, add 'ha_django = true' to pytest.ini"
 SCOPES: Final = ("function", "class", "module", "package", "session")
 INI: Final[dict[str, tuple[Literal["string", "args", "bool"], str]]] = {
     "ha_cluster": (
@@ -34,6 +38,7 @@ INI: Final[dict[str, tuple[Literal["string", "args", "bool"], str]]] = {
         "preset or cluster file for tests without a marker, followed by KEY=VALUE settings",
     ),
     "ha_scope": ("string", f"scope in which tests share a cluster: {', '.join(SCOPES)} (default: module)"),
+    "ha_django": ("bool", "create pytest-django's test databases on the cluster that ha_cluster names"),
     "ha_lab": ("string", "running lab to use instead of new clusters; same as --ha-lab"),
     "ha_hosts": ("args", "hosts of an existing cluster, which is used without injecting faults"),
     "ha_ports": ("args", "ports for ha_hosts: one for all hosts, or one per host (default: 5432)"),
@@ -128,6 +133,93 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("run_destructive"):
         config.option.ha_run_destructive = True
         _warn_of_old_name("--run-destructive", "--ha-run-destructive")
+    try:
+        wants_django = config.getini("ha_django")
+    except (TypeError, ValueError) as error:
+        raise pytest.UsageError(f"ha_django must be true or false: {error}") from error
+    if wants_django or _has_django_fixture(config):
+        _register_django(config)
+
+
+def _has_django_fixture(config: pytest.Config) -> bool:
+    """Whether a conftest.py points Django at the cluster with a fixture of its own."""
+    plugins = [plugin for plugin in config.pluginmanager.get_plugins() if inspect.ismodule(plugin)]
+    fixtures = [vars(plugin).get("django_db_modify_db_settings") for plugin in plugins]
+    return _has_pytest_django(config) and any(
+        callable(fixture) and FIXTURE in inspect.signature(fixture).parameters for fixture in fixtures
+    )
+
+
+def _has_pytest_django(config: pytest.Config) -> bool:
+    return any(map(config.pluginmanager.has_plugin, ("django", "pytest_django.plugin"))) and bool(
+        find_spec("django")
+    )
+
+
+def _register_django(config: pytest.Config) -> None:
+    from outlast.errors import ConfigError
+
+    if not _has_pytest_django(config):
+        raise pytest.UsageError(
+            "ha_django requires Django and its pytest plugin: pip install django pytest-django"
+        )
+    from outlast.api._pytest_django import DjangoPlugin
+
+    try:
+        wanted = _wanted(None, config)
+        settings = _settings(wanted, config)
+    except ConfigError as error:
+        raise pytest.UsageError(_words(error)) from error
+    if settings.get("reuse") or (config.getini("ha_scope") or "session") != "session":
+        setting = "the setting reuse" if settings.get("reuse") else "ha_scope"
+        raise pytest.UsageError(f"Django uses one cluster for the whole session; remove {setting}")
+    plugin = DjangoPlugin(
+        lambda request: _started(wanted, request),
+        _check_django_marker,
+        settings.get("route"),
+        changes_settings=not _has_django_fixture(config),
+    )
+    config.pluginmanager.register(plugin, _DJANGO_PLUGIN)
+
+
+def _check_django_marker(item: pytest.Item) -> None:
+    """Raise ConfigError if a test of Django's database asks for another cluster than Django's."""
+    from outlast.errors import ConfigError
+
+    given = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
+    if marker := item.get_closest_marker(FIXTURE):
+        given = given or ClusterRequest.of(*marker.args, **marker.kwargs)
+        if marker.kwargs.get("scope") not in (None, "session") or marker.kwargs.get("reuse"):
+            raise ConfigError(
+                "Django uses one cluster for the whole session",
+                hint="remove scope and reuse from the ha_cluster marker",
+            )
+    wanted = _wanted(given, item.config)
+    if not _is_default(wanted, item.config):
+        settings = json.loads(wanted.settings).items()
+        words = [f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings]
+        raise ConfigError(
+            "this test asks for another cluster than the one that Django uses for the whole session",
+            hint=f"set 'ha_cluster = {shlex.join([wanted.what, *words])}' in pytest.ini, or with -o in a separate run",
+        )
+
+
+def _is_default(wanted: ClusterRequest, config: pytest.Config) -> bool:
+    """Whether a request leads to the cluster that a test without a marker gets."""
+    if _lab(config) or _dsn(config):
+        return True
+    default = _wanted(None, config)
+    return wanted.what == default.what and _settings(wanted, config) == _settings(default, config)
+
+
+def _may_use_django_elsewhere(item: pytest.Item) -> bool:
+    """Whether a test runs in a Django project that has not opted in."""
+    config = item.config
+    return (
+        "django.db" in sys.modules
+        and _has_pytest_django(config)
+        and not config.pluginmanager.has_plugin(_DJANGO_PLUGIN)
+    )
 
 
 def _warn_of_old_name(old: str, new: str) -> None:
@@ -186,12 +278,23 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     It provides ``dsn(role)``, ``primary``, ``standbys``, ``inject(fault, on=…)``, ``switchover()``, ``wait_until(…)``,
     ``history()``, ``assert_no_lost_writes(…)`` and more; see outlast.api.
     """
-    from outlast.errors import OutlastError, UnavailableError
-
     if pytest.__version__.startswith("6."):  # its import hook hides our presets from importlib.resources
         pytest.fail(f"{FIXTURE} requires pytest 7 or newer, found {pytest.__version__}", pytrace=False)
     config = request.config
     wanted = _wanted(getattr(request, "param", None), config)
+    may_share = request.scope == "session" or _lab(config)
+    if config.pluginmanager.has_plugin(_DJANGO_PLUGIN) and may_share and _is_default(wanted, config):
+        yield request.getfixturevalue("_ha_django_cluster")
+        return
+    with _started(wanted, request) as cluster:
+        yield cluster
+
+
+@contextlib.contextmanager
+def _started(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    from outlast.errors import OutlastError, UnavailableError
+
+    config = request.config
     with contextlib.ExitStack() as stack:
         try:
             stack.enter_context(_alone(config))
@@ -212,6 +315,12 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     from outlast.api import OwnCluster
     from outlast.errors import OutlastError, UnavailableError
 
+    if _may_use_django_elsewhere(item):
+        from outlast.api._pytest_django import is_database_elsewhere
+
+        if is_database_elsewhere(item, cluster):
+            problem = "Django is not connected to ha_cluster, so faults do not affect its queries"
+            item.warn(pytest.PytestWarning(f"{problem}. {_DJANGO_RECIPE}."))
     if isinstance(cluster, OwnCluster):
         _SHOWN[item] = (len(cluster.injected), len(cluster.recordings))
         try:
@@ -232,6 +341,10 @@ def pytest_runtest_makereport(
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Keep what a failing test leaves, and say where; put the figures of its loads into the JUnit properties."""
     report = yield
+    if report.failed and report.when == "setup" and _may_use_django_elsewhere(item):
+        in_django_setup = "django_db_" in report.longreprtext
+        if in_django_setup and FIXTURE in getattr(item, "fixturenames", ()):
+            report.sections.append(("outlast", f"{_DJANGO_RECIPE}. It needs no fixture of your own."))
     cluster = _cluster_of(item)
     if cluster is None or report.when == "teardown":
         return report
@@ -269,7 +382,8 @@ def _names(mark: pytest.Mark) -> bool:
 
 
 def _scope(config: pytest.Config) -> Any:
-    scope = config.getini("ha_scope") or "module"
+    default = "session" if config.pluginmanager.has_plugin(_DJANGO_PLUGIN) else "module"
+    scope = config.getini("ha_scope") or default
     if scope not in SCOPES:
         raise pytest.UsageError(f"ha_scope = {scope}: must be one of {', '.join(SCOPES)}")
     return scope

@@ -52,7 +52,7 @@ class AttachedHandle(OwnCluster):
         route = conninfo_to_dict(reached.clients) if reached.clients != attached.clients else {}
         return ConnectionInfo(
             {node.name: (node.host, node.port) for node in reached.nodes},
-            reached.database,
+            self._database or reached.database,
             reached.user or defaults()["user"],
             reached.connection.get("passfile"),
             reached.connection,
@@ -78,7 +78,9 @@ class AttachedHandle(OwnCluster):
         async with self._session:
             await super()._leave()
 
-    async def _connect(self) -> Connection:
+    async def _connect(self, database: str | None = None) -> Connection:
+        if database:
+            return await self._connect_as_client(database)
         connection = await super()._connect()
         await connection.execute(
             'SET search_path = "$user", public'

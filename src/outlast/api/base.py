@@ -8,11 +8,14 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
-from outlast.api.acked_writes import describe_missing, read_values, values_query
+import psycopg
+
+from outlast.api.acked_writes import READ_TIMEOUT_S, describe_missing, read_values, values_query
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import ClusterError, ConfigError, OutlastError
+from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import ClusterView, NodeView, Role
 
@@ -46,6 +49,7 @@ class ClusterHandle(ABC):
     def __init__(self, runner: LoopThread, name: str, limits: Limits) -> None:
         self._runner = runner
         self._before_fault: str | None = None
+        self._database: str | None = None  # replaces the cluster's own database during a Django test
         self.name = name
         self.limits = limits
 
@@ -54,8 +58,17 @@ class ClusterHandle(ABC):
         """Return what it shows now. Raises ClusterError when nothing"""
 
     @abstractmethod
-    async def _connect(self) -> Connection:
+    async def _connect(self, database: str | None = None) -> Connection:
         """Connect to the surviving primary. Raises ClusterError, psycopg.Error."""
+
+    async def _connect_as_client(self, database: str | None) -> Connection:
+        """Connect to the primary with the settings of ``dsn()``. Raises ClusterError."""
+        timeout = f"-c statement_timeout={int(READ_TIMEOUT_S * 1000)}"
+        text = self.dsn(dbname=database or self.endpoints.database, options=timeout)
+        try:
+            return await open_connection(text, autocommit=True)
+        except psycopg.Error as error:
+            raise ClusterError(f"cannot connect to a primary: {str(error).strip()}") from error
 
     @property
     @abstractmethod
@@ -187,6 +200,7 @@ class ClusterHandle(ABC):
         column: str | None = None,
         query: str | None = None,
         exactly_once: bool = False,
+        database: str | None = None,
     ) -> None:
         """Assert that every committed write is on the current primary.
 
@@ -198,6 +212,8 @@ class ClusterHandle(ABC):
             column: The column that holds those values.
             query: A query that returns the stored values, instead of ``table`` and ``column``.
             exactly_once: Also fail if a value is stored twice, for example after an unsafe retry.
+            database: The database to read. The default is the one in ``dsn()``: the cluster's own, or Django's test
+                database in a Django test.
 
         Raises:
             AssertionError: Values are missing or duplicated. The message lists them.
@@ -206,15 +222,16 @@ class ClusterHandle(ABC):
             raise ConfigError("missing argument: pass the values that your application committed")
         wanted = values_query(query, table, column)
         values = list(acknowledged)
+        database = database or self._database
         self.wait_until("healthy")
 
         async def held() -> list[Any]:
-            async with await self._connect() as connection:
+            async with await self._connect(database) as connection:
                 return await read_values(connection, wanted)
 
         wrong = describe_missing(values, self._runner.run(held()), exactly_once=exactly_once)
         if wrong:
-            raise AssertionError(wrong)
+            raise AssertionError(f"{wrong} (in the database {database})" if database else wrong)
 
     def lag_s(self) -> float:
         """Return the highest replay lag of any standby in seconds, as reported by the primary, or 0.0 if none lags."""

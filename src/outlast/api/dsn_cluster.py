@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import TracebackType
 from typing import Any, NoReturn
 
 import psycopg
-from psycopg.conninfo import conninfo_to_dict, make_conninfo
+from psycopg.conninfo import conninfo_to_dict
 
-from outlast.api.acked_writes import READ_TIMEOUT_S
 from outlast.api.base import ClusterHandle, Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.plugins.postgres.servers._any_encoding import open_connection
+from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins.postgres.servers.dsn import per_host
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
 from outlast.plugins.postgres.servers.views import Connection
@@ -67,7 +66,7 @@ class DsnCluster(ClusterHandle):
     @property
     def endpoints(self) -> ConnectionInfo:
         """The addresses of the servers."""
-        return self._endpoints
+        return replace(self._endpoints, database=self._database or self._endpoints.database)
 
     @property
     def failover_timeout_s(self) -> float:
@@ -77,13 +76,8 @@ class DsnCluster(ClusterHandle):
     async def _view(self) -> ClusterView:
         return as_view(await look(self._dsn))
 
-    async def _connect(self) -> Connection:
-        timeout = f"-c statement_timeout={int(READ_TIMEOUT_S * 1000)}"
-        text = make_conninfo(self._endpoints.dsn("primary"), options=timeout)
-        try:
-            return await open_connection(text, autocommit=True)
-        except psycopg.Error as error:
-            raise ClusterError(f"cannot connect to a primary: {str(error).strip()}") from error
+    async def _connect(self, database: str | None = None) -> Connection:
+        return await self._connect_as_client(database)
 
     def _refuse(self, *_: Any, **__: Any) -> NoReturn:
         raise UnavailableError(

@@ -45,7 +45,7 @@ from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.operator import operator
 from outlast.systems._sealed_hosts import entry_ports
 from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switchable
-from outlast.systems.safety import adapted
+from outlast.systems.safety import ConfinesLoad, adapted
 from outlast.systems.wait import wait_until_ready
 from outlast.units import parse_rate_per_s
 from outlast.workloads import WORKLOADS
@@ -196,7 +196,7 @@ class OwnCluster(ClusterHandle):
                 for node in running.spec.nodes
                 if node.name in published
             },
-            running.spec.database,
+            self._database or running.spec.database,
             running.spec.user,
             str(running.credentials.passfile),
             certificates.libpq_parameters(running.lab.folder),
@@ -405,15 +405,21 @@ class OwnCluster(ClusterHandle):
         column: str | None = None,
         query: str | None = None,
         exactly_once: bool = False,
+        database: str | None = None,
     ) -> None:
         """Assert that no committed write was lost.
 
         Without arguments, this checks the latest recording, and stops it first if it is still running. With
         arguments, it checks your application's writes; see ``Cluster.assert_no_lost_writes``.
         """
-        if acknowledged is not None or table is not None or query is not None:
+        if acknowledged is not None or table is not None or query is not None or database is not None:
             super().assert_no_lost_writes(
-                acknowledged, table=table, column=column, query=query, exactly_once=exactly_once
+                acknowledged,
+                table=table,
+                column=column,
+                query=query,
+                exactly_once=exactly_once,
+                database=database,
             )
             return
         if not self.recordings:
@@ -437,15 +443,22 @@ class OwnCluster(ClusterHandle):
     async def _view(self) -> ClusterView:
         return await with_services(lookup.reload(self.running))
 
-    async def _connect(self) -> Connection:
+    async def _connect(self, database: str | None = None) -> Connection:
         running = self.running
         if not isinstance(running, HasServers):
             raise UnavailableError(f"{running.spec.system} has no PostgreSQL servers")
+        if isinstance(running, ConfinesLoad) and database not in (None, running.spec.database):
+            raise ConfigError(
+                f"the lab {self.name} is attached to another database than {database}",
+                hint="use --ha-attach or outlast.api.attached()",
+            )
         primary = (await running.view()).primary
         if primary is None:
             raise ClusterError("cannot read the data back, because no node is accepting writes")
         try:
-            return await running.connect(primary, database=running.spec.database, timeout_s=READ_TIMEOUT_S)
+            return await running.connect(
+                primary, database=database or running.spec.database, timeout_s=READ_TIMEOUT_S
+            )
         except (psycopg.Error, OSError, TimeoutError) as error:
             raise ClusterError(f"cannot read the data back from {primary}: {error}") from error
 

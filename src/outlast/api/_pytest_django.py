@@ -1,0 +1,211 @@
+"""Runs pytest-django's database tests on a cluster. Django creates its test databases once, so a session has one."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+from collections.abc import Callable, Generator, Iterator
+from typing import Any, Final
+
+import pytest
+from django.conf import settings
+from django.test import SimpleTestCase, TestCase
+
+from outlast.api import _django_databases as databases
+from outlast.api.base import ClusterHandle
+from outlast.errors import ConfigError, OutlastError, UnavailableError
+
+_AFTER_DATABASE_SETUP: Final = ("ha_cluster", "_django_setup_unittest")
+"""The earliest fixtures that need the test database. pytest-django adds the second one to every test."""
+
+
+class DjangoPlugin:
+    """The pytest plugin for a project that has opted in.
+
+    Args:
+        start: Starts the cluster of the ini file.
+        check_marker: Raises ConfigError if a test asks for another cluster.
+        route: The route through which Django connects, if any.
+        changes_settings: False if the project's own fixture points Django at the cluster.
+    """
+
+    def __init__(
+        self,
+        start: Callable[[pytest.FixtureRequest], contextlib.AbstractContextManager[ClusterHandle]],
+        check_marker: Callable[[pytest.Item], None],
+        route: str | None,
+        *,
+        changes_settings: bool,
+    ) -> None:
+        self._start = start
+        self._check_marker = check_marker
+        self._route = route
+        self._changes_settings = changes_settings
+        self._cluster: ClusterHandle | None = None
+        self._database: str | None = None
+        self._is_disturbed = False
+        self._recovery_error: OutlastError | None = None
+
+    def pytest_sessionstart(self) -> None:
+        """Refuse unusable settings before a cluster starts."""
+        if not self._changes_settings:
+            return
+        if not settings.configured:
+            raise pytest.UsageError("ha_django: Django has no settings; set DJANGO_SETTINGS_MODULE")
+        try:
+            databases.check_settings()
+        except ConfigError as error:
+            raise pytest.UsageError(_message(error)) from error
+
+    def pytest_report_header(self) -> str:
+        """Report whose timeouts are being tested."""
+        if self._changes_settings:
+            return "outlast: Django uses ha_cluster with your own OPTIONS; no timeouts are added"
+        return "outlast: your fixture points Django at ha_cluster; dsn() adds connect_timeout and tcp_user_timeout"
+
+    def pytest_runtest_protocol(self, item: pytest.Item) -> None:
+        """Add our fixtures to a database test. Overriding pytest-django's would conflict with a project's overrides."""
+        if self._cluster is not None:
+            self._cluster._database = self._database if uses_database(item) else None
+        names: list[str] = getattr(item, "fixturenames", [])
+        if uses_database(item) and "_ha_django_settings" not in names:
+            users = [at for at, name in enumerate(names) if name in _AFTER_DATABASE_SETUP]
+            names.insert(min(users, default=0), "_ha_django_database")
+            names.insert(0, "_ha_django_settings")
+
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        """Refuse a test that would not test what it asks for. This runs after skips, and before fixtures."""
+        if uses_database(item):
+            with _failing_the_test():
+                self._check_marker(item)
+                if self._uses_cluster(item) and not _commits(item):
+                    raise ConfigError(
+                        "this test uses ha_cluster, but Django runs it in a transaction that is never committed",
+                        hint="use @pytest.mark.django_db(transaction=True) or TransactionTestCase",
+                    )
+            self._recover()
+        self._is_disturbed |= self._uses_cluster(item)
+
+    def pytest_runtest_call(self, item: pytest.Item) -> None:
+        """Recover before a TransactionTestCase flushes its tables, which it does as part of the call."""
+        if isinstance(case := getattr(item, "instance", None), SimpleTestCase):
+            case.addCleanup(self._recover)
+
+    def pytest_runtest_teardown(self) -> None:
+        """Give the test's own fixtures a new connection for their clean-up."""
+        if self._is_disturbed:
+            databases.close_connections()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
+        """Recover just before pytest-django flushes the tables, when the test's fixtures have healed their faults."""
+        value = yield
+        if request.fixturename == "_django_db_helper":
+            request.addfinalizer(self._recover)
+        return value
+
+    @pytest.fixture(scope="session")
+    def _ha_django_cluster(self, request: pytest.FixtureRequest) -> Iterator[ClusterHandle]:
+        """The session's cluster. It outlives ``ha_cluster``, which a test without Django may replace."""
+        with self._start(request) as self._cluster:
+            yield self._cluster
+
+    @pytest.fixture(scope="session")
+    def _ha_django_settings(
+        self, _ha_django_cluster: ClusterHandle, django_db_blocker: Any, django_db_keepdb: bool
+    ) -> dict[str, str]:
+        """Prepare for the creation of the test databases, and return the names that they will replace."""
+        with _failing_the_test(), django_db_blocker.unblock():
+            databases.allow_creating_databases(_ha_django_cluster)
+            if not self._changes_settings:
+                return {}
+            databases.point_at(_ha_django_cluster, self._route)
+            databases.check_access(_ha_django_cluster, creates_database=not django_db_keepdb)
+        return databases.database_names()
+
+    @pytest.fixture(scope="session")
+    def _ha_django_database(
+        self, _ha_django_cluster: ClusterHandle, _ha_django_settings: dict[str, str], django_db_setup: None
+    ) -> Iterator[None]:
+        """Check what the project's fixtures set up, and make the cluster's methods use the test database."""
+        names = databases.database_names()
+        with _failing_the_test():
+            if elsewhere := {"default", *_ha_django_settings} - databases.aliases_on(_ha_django_cluster):
+                raise ConfigError(
+                    f"DATABASES[{min(elsewhere)!r}] does not point at the cluster",
+                    hint="remove the fixture that changes it, and set ha_django = true",
+                )
+            if names == _ha_django_settings and not databases.is_lab(_ha_django_cluster):
+                raise ConfigError(
+                    f"no test database was created, so tests would empty {names['default']} on your cluster",
+                    hint="remove your own django_db_setup fixture",
+                )
+        _ha_django_cluster._database = self._database = names["default"]
+        yield
+        _ha_django_cluster._database = self._database = None
+        self._recover()
+        databases.close_connections()  # a mirror's connection would prevent DROP DATABASE
+
+    def _uses_cluster(self, item: pytest.Item) -> bool:
+        names = getattr(item, "fixturenames", ())
+        if not self._changes_settings and "django_db_modify_db_settings" in names and not _commits(item):
+            # The project's fixture makes ha_cluster a dependency of every test that asks for db.
+            return (
+                isinstance(item, pytest.Function) and "ha_cluster" in inspect.signature(item.obj).parameters
+            )
+        return "ha_cluster" in names
+
+    def _recover(self) -> None:
+        """Drop Django's connections and wait for a healthy cluster, if a test may have disturbed it."""
+        if self._is_disturbed and self._cluster is not None and self._recovery_error is None:
+            self._is_disturbed = False
+            databases.close_connections()
+            try:
+                self._cluster.wait_until("healthy")
+            except OutlastError as error:
+                self._recovery_error = error
+                databases.prevent_connections()
+        if self._recovery_error is not None:
+            pytest.fail(_message(self._recovery_error), pytrace=False)
+
+
+def uses_database(item: pytest.Item) -> bool:
+    """Whether pytest-django gives a test access to the database."""
+    case = getattr(item, "cls", None)
+    if case is not None and issubclass(case, SimpleTestCase):
+        return bool(case.databases)
+    names = getattr(item, "fixturenames", ())
+    return bool(item.get_closest_marker("django_db")) or "django_db_setup" in names or "live_server" in names
+
+
+def is_database_elsewhere(item: pytest.Item, cluster: ClusterHandle) -> bool:
+    """Whether a test uses Django's databases, although none of them is on its PostgreSQL cluster."""
+    try:
+        return settings.configured and uses_database(item) and not databases.aliases_on(cluster)
+    except UnavailableError:
+        return False
+
+
+def _commits(item: pytest.Item) -> bool:
+    """Whether a test runs outside the transaction that Django rolls back."""
+    case = getattr(item, "cls", None)
+    if case is not None and issubclass(case, SimpleTestCase):
+        return not issubclass(case, TestCase)
+    names = getattr(item, "fixturenames", ())
+    if "transactional_db" in names or "live_server" in names:
+        return True
+    if marker := item.get_closest_marker("django_db"):
+        return any((*marker.args[:2], marker.kwargs.get("transaction"), marker.kwargs.get("reset_sequences")))
+    return "db" not in names
+
+
+@contextlib.contextmanager
+def _failing_the_test() -> Iterator[None]:
+    try:
+        yield
+    except OutlastError as error:
+        raise pytest.fail.Exception(_message(error), pytrace=False) from None
+
+
+def _message(error: OutlastError) -> str:
+    return f"ha_django: {error.message}" + (f" ({error.hint})" if error.hint else "")
