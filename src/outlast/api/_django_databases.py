@@ -8,7 +8,7 @@ import psycopg
 from django.db import Error, connections
 from django.db.backends.base.base import NO_DB_ALIAS
 from psycopg import sql
-from psycopg.conninfo import conninfo_to_dict
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.api.base import ClusterHandle
 from outlast.api.lab_cluster import OwnCluster
@@ -76,17 +76,38 @@ def is_lab(cluster: ClusterHandle) -> bool:
 
 def allow_creating_databases(cluster: ClusterHandle) -> None:
     """Give a lab's application user CREATEDB. The user's own cluster is left as it is."""
+    _execute_in_lab(cluster, sql.SQL("ALTER ROLE {} CREATEDB").format(sql.Identifier(cluster.endpoints.user)))
 
-    async def grant() -> None:
-        user = cluster.endpoints.user
+
+def end_sessions(cluster: ClusterHandle) -> None:
+    """End the sessions that would prevent DROP DATABASE: those of mirrors and, in a lab, of poolers."""
+    close_connections()
+    names = [name for name in database_names().values() if name != cluster.endpoints.database]
+    query = sql.SQL("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = ANY({})")
+    _execute_in_lab(cluster, query.format(names))
+
+
+def _execute_in_lab(cluster: ClusterHandle, statement: sql.Composed) -> None:
+    async def execute() -> None:
         try:
             async with await cluster._connect() as connection:
-                await connection.execute(sql.SQL("ALTER ROLE {} CREATEDB").format(sql.Identifier(user)))
+                await connection.execute(statement)
         except psycopg.Error as error:
-            raise ClusterError(f"cannot allow {user} to create databases: {error}") from error
+            raise ClusterError(f"{statement.as_string()} failed on {cluster.name}: {error}") from error
 
     if is_lab(cluster):
-        cluster._runner.run(grant())
+        cluster._runner.run(execute())
+
+
+def wait_until_usable(cluster: ClusterHandle, route: str | None) -> None:
+    """Wait for a healthy cluster, and for a proxy to notice its primary. Raises ClusterError."""
+
+    def reaches_primary() -> bool:
+        with psycopg.connect(_dsn(cluster, route), autocommit=True) as connection:
+            return connection.execute("/*NO LOAD BALANCE*/ SELECT pg_is_in_recovery()").fetchone() == (False,)
+
+    cluster.wait_until("healthy")
+    cluster._wait_for(reaches_primary, "Django's address to lead to the primary", None)
 
 
 def point_at(cluster: ClusterHandle, route: str | None) -> None:
@@ -115,7 +136,7 @@ def _dsn(cluster: ClusterHandle, route: str | None) -> str:
     if isinstance(cluster, OwnCluster) and is_lab(cluster):
         route = route or own_route(cluster.running)
         if route not in (DEFAULT_ROUTE, "entry"):  # dsn() covers both
-            return cluster.route(route)
+            return make_conninfo(cluster.route(route), target_session_attrs="any")  # the proxy chooses
     return cluster.dsn()
 
 

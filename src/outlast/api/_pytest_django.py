@@ -88,6 +88,7 @@ class DjangoPlugin:
 
     def pytest_runtest_call(self, item: pytest.Item) -> None:
         """Recover before a TransactionTestCase flushes its tables, which it does as part of the call."""
+        self._is_disturbed |= self._uses_cluster(item)  # again: replacing a fixture may have reset it
         if isinstance(case := getattr(item, "instance", None), SimpleTestCase):
             case.addCleanup(self._recover)
 
@@ -144,7 +145,8 @@ class DjangoPlugin:
         yield
         _ha_django_cluster._database = self._database = None
         self._recover()
-        databases.close_connections()  # a mirror's connection would prevent DROP DATABASE
+        with _failing_the_test():
+            databases.end_sessions(_ha_django_cluster)
 
     def _uses_cluster(self, item: pytest.Item) -> bool:
         names = getattr(item, "fixturenames", ())
@@ -161,7 +163,7 @@ class DjangoPlugin:
             self._is_disturbed = False
             databases.close_connections()
             try:
-                self._cluster.wait_until("healthy")
+                databases.wait_until_usable(self._cluster, self._route)
             except OutlastError as error:
                 self._recovery_error = error
                 databases.prevent_connections()
