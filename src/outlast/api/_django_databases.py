@@ -70,7 +70,7 @@ def check_settings() -> None:
 
 
 def is_lab(cluster: ClusterHandle) -> bool:
-    """Whether Outlast created the cluster. ``--ha-lab`` can also name an attached one."""
+    """Whether Outlast created the cluster."""
     return isinstance(cluster, OwnCluster) and not isinstance(cluster.running, AttachedCluster)
 
 
@@ -113,10 +113,10 @@ def wait_until_usable(cluster: ClusterHandle, route: str | None) -> None:
 def point_at(cluster: ClusterHandle, route: str | None) -> None:
     """Replace the address and the credentials of each PostgreSQL alias, and keep its other settings."""
     address, endpoints = conninfo_to_dict(_dsn(cluster, route)), cluster.endpoints
-    if not endpoints.servers:
-        raise ConfigError(f"{cluster.name} has no published ports", hint="use --ha-attach or --ha-dsn")
     defaults = {"target_session_attrs": address["target_session_attrs"], **(endpoints.others or {})}
-    credentials = {key: address[key] for key in ("passfile", "sslrootcert") if key in address}
+    credentials: dict[str, object] = {
+        key: address[key] for key in ("passfile", "sslrootcert") if key in address
+    }
     if is_lab(cluster):
         credentials["password"] = ""  # otherwise libpq prefers PGPASSWORD to the password file
     close_connections()

@@ -45,7 +45,7 @@ from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.operator import operator
 from outlast.systems._sealed_hosts import entry_ports
 from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switchable
-from outlast.systems.safety import ConfinesLoad, adapted
+from outlast.systems.safety import adapted
 from outlast.systems.wait import wait_until_ready
 from outlast.units import parse_rate_per_s
 from outlast.workloads import WORKLOADS
@@ -447,11 +447,6 @@ class OwnCluster(ClusterHandle):
         running = self.running
         if not isinstance(running, HasServers):
             raise UnavailableError(f"{running.spec.system} has no PostgreSQL servers")
-        if isinstance(running, ConfinesLoad) and database not in (None, running.spec.database):
-            raise ConfigError(
-                f"the lab {self.name} is attached to another database than {database}",
-                hint="use --ha-attach or outlast.api.attached()",
-            )
         primary = (await running.view()).primary
         if primary is None:
             raise ClusterError("cannot read the data back, because no node is accepting writes")
