@@ -17,6 +17,7 @@ from outlast.api.loop_thread import LoopThread
 from outlast.checkers.base import Verdict
 from outlast.config import DrillSpec
 from outlast.errors import ClusterError, ConfigError
+from outlast.history._programs import OUTPUT_FILE
 from outlast.history.history import JSON
 from outlast.hosts.state import new_run_folder
 from outlast.report.findings import CheckResult
@@ -33,7 +34,7 @@ from outlast.workloads.base import OwnProgram
 
 LONGEST_S: Final = 24 * 3600.0
 SEED_BITS: Final = 31
-OUTPUT: Final = "output.log"
+OUTPUT: Final = OUTPUT_FILE
 LOST: Final = ("lost_writes", "rows_as_acked", "set_full")
 """Checkers that compare what was acknowledged with what is there."""
 
@@ -78,7 +79,7 @@ class Recorded:
 
     def assert_no_lost_writes(self) -> None:
         """Assert that no committed write was lost. This also fails if data loss could not be determined."""
-        if not any(check.name in LOST for check in self.checks):
+        if not any(check.name in LOST and not _is_unmeasured(check) for check in self.checks):
             raise ConfigError(
                 "this workload cannot detect lost writes, because its writes are not unique",
                 hint='use history("append")',
@@ -235,12 +236,16 @@ class Recording:
         self._hand.ending.set()
         outcome = await asyncio.shield(self._work)
         for name in self._drill.workload:
-            if isinstance(WORKLOADS[name], OwnProgram):
+            if isinstance(WORKLOADS[name], OwnProgram) and not (self.folder / OUTPUT).exists():
                 log = self._cluster.lab.hosts[CLIENT_HOST].folder / f"log/{name}.log"
                 with log.open("rb") as source, (self.folder / OUTPUT).open("wb") as target:
                     source.seek(self._log_bytes)
                     shutil.copyfileobj(source, target)
         return outcome
+
+
+def _is_unmeasured(check: CheckResult) -> bool:
+    return check.name == "lost_writes" and check.verdict is Verdict.PASS and check.value is None
 
 
 def _recorded(result: RunResult) -> Recorded:

@@ -165,6 +165,8 @@ class CheckDefinition:
     symptom: SymptomKind | None = None
     after_mistake: str = ""
     extra: str = ""
+    _only_with: tuple[str, ...] = ()
+    """Parameters of the workload, one of which the drill must set for the check to be made."""
 
     @property
     def key(self) -> str:

@@ -7,6 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from outlast.errors import PluginError
+from outlast.history._programs import commit_function
 from outlast.history.op import Mask, Ops
 from outlast.registry import Registry
 
@@ -49,6 +50,14 @@ def reads(ops: Ops, also: str = "") -> Mask:
 def writes(ops: Ops, read_function: str = "") -> Mask:
     """Return the mask of operations that write. O(n)."""
     return ~reads(ops, read_function) & ~with_function(ops, *_BOOKKEEPING)
+
+
+def _counted_once(ops: Ops) -> Mask:
+    """Return all operations but the commits of a program that also reports its operations itself."""
+    return ~with_function(
+        ops,
+        *(commit_function(f) for f in ops.f_names if commit_function(f) in ops.f_names and ops.f_is(f).any()),
+    )
 
 
 def with_function(ops: Ops, *functions: str) -> Mask:

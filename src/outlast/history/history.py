@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:  # numpy: most commands look at no op
     from outlast.history._connections import ConnectionAttempt
+    from outlast.history._programs import ProgramRecord
     from outlast.history.changes import StreamEvent
     from outlast.history.lateness import Lateness
     from outlast.history.op import I64, Ops
@@ -247,3 +248,4 @@ class History:
     resources: tuple[ResourceSample, ...] = ()
     operator_actions: tuple[OperatorAction, ...] = ()
     connections: tuple[ConnectionAttempt, ...] = ()
+    programs: tuple[ProgramRecord, ...] = ()

@@ -6,6 +6,7 @@
     final.npz      what each workload's table held at the end, int64 by workload
     changes.jsonl  what the consumer of the workload cdc received, where there was one
     connections.jsonl  the attempts of the connection probe, where there was one
+    output.log     what the user's program printed, where there was one
     logs/          the end of each node's logs, for a person
 
 ``run.json`` is written last and by rename, so a store that has one is whole.
@@ -26,6 +27,7 @@ import numpy as np
 from outlast.errors import HistoryError
 from outlast.files import atomic_path, write_atomic
 from outlast.history._connections import CONNECTIONS_FILE, read_attempts
+from outlast.history._programs import ProgramRecord
 from outlast.history.changes import CHANGES_FILE, event_line, read_changes
 from outlast.history.documents import document_of, value_of
 from outlast.history.envelope import RUN_VERSION, read_envelope
@@ -136,6 +138,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
             said=tuple(value_of(Said, entry) for entry in run.get("said", ())),
             changes=read_changes(folder),
             connections=read_attempts(folder),
+            programs=tuple(value_of(ProgramRecord, entry) for entry in run.get("programs", ())),
             resources=tuple(ResourceSample(*row) for row in run.get("resources", ())),
             operator_actions=tuple(
                 value_of(OperatorAction, entry) for entry in run.get("operator_actions", ())
@@ -174,6 +177,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
         "lateness": None if history.lateness is None else document_of(history.lateness),
         "said": [document_of(entry) for entry in history.said],
         "resources": [list(document_of(sample).values()) for sample in history.resources],
+        "programs": [document_of(record) for record in history.programs],
         "probes": list(history.ops.probes),
         "operator_actions": [document_of(action) for action in history.operator_actions],
         "restored": None if restored is None else document_of(restored, values=sorted(restored.values)),

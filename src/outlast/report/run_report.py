@@ -20,7 +20,7 @@ from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.config.traits import traits_of
 from outlast.history._lab_differences import LabDifference, differences_in
-from outlast.history.access import writes
+from outlast.history.access import _counted_once, with_function, writes
 from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
 from outlast.history.documents import Documented, document_of
@@ -31,6 +31,7 @@ from outlast.history.store import RunDocument
 from outlast.history.wording import rounded_seconds
 from outlast.report._connections import ConnectionCounts
 from outlast.report._lab_differences import run_entries
+from outlast.report._program import ProgramReport
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
 from outlast.report.load_end import LoadEnd
@@ -202,6 +203,7 @@ class RunReport:
     connections: ConnectionCounts | None = None
     acked_lost_direct: Number | None = None
     """The part of acked_lost that clients wrote which are pinned to a node."""
+    program: ProgramReport | None = None
 
     @property
     def downtime_s(self) -> Number | None:
@@ -249,7 +251,7 @@ class RunReport:
             "load_s load_end ops acked acked_writes acked_lost acked_lost_route acked_lost_direct "
             "outage_s connect_outage_s connections outage model availability "
             "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
-            "transitions differences logs refused lateness checks",
+            "transitions differences logs refused lateness program checks",
             differences=run_entries(self.lab_differences, self.differences),
         )
         return document | document_of(self, "*expectation" if self.soak is None else "soak *expectation")
@@ -258,7 +260,9 @@ class RunReport:
 def run_report(history: History, document: RunDocument, store: Path) -> RunReport:
     """Return the report of a run from its store. O(ops)."""
     ops = history.ops
-    counts = {outcome: int(ops.outcome_is(outcome).sum()) for outcome in Outcome}
+    counted = _counted_once(ops)
+    counts = {outcome: int((ops.outcome_is(outcome) & counted).sum()) for outcome in Outcome}
+    reported = with_function(ops, *(one.workload for one in history.programs if one.is_measured))
     checks = tuple(CheckResult.from_document(finding) for finding in document.findings)
     by_name = {check.name: check for check in checks}
     outage_s, gap = _workload_outage(by_name.get("outage"))
@@ -279,12 +283,12 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         started=document.started,
         duration_s=_number(notes.get("duration_s")),
         ops=OpCounts(
-            len(ops),
+            int(counted.sum()),
             counts[Outcome.OK],
             counts[Outcome.FAIL],
             counts[Outcome.INFO] + counts[Outcome.LOCAL],
             counts[Outcome.LOCAL],
-            int((writes(ops) & ops.outcome_is(Outcome.OK)).sum()),
+            int((writes(ops) & ~reported & ops.outcome_is(Outcome.OK)).sum()),
             int(np.isin(ops.process, ops.probes).sum()),
         ),
         acked_lost=_number(_value(by_name.get("lost_writes") or by_name.get("restorable"))),
@@ -316,6 +320,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         load_end=LoadEnd.stored(notes),
         operator=OperatorReport.of(history, document),
         two_primaries=two_primaries(history),
+        program=ProgramReport.of(history, checks, store),
         fast_forward=is_fast_forwarded(history.faults),
     )
 

@@ -15,6 +15,7 @@ from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes.cause import Cause, QuotedLine
 from outlast.checkers.durability._split_wording import CONCURRENT, split_brain_clause
 from outlast.checkers.durability.lost_writes import _by_path
+from outlast.history._programs import HEADLINE
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
 from outlast.report.findings import CheckResult
@@ -166,7 +167,12 @@ def _success(run: RunReport) -> str:
     figures = []
     if run.acked_lost is not None:
         lost = plural(run.acked_lost, "committed write")
-        figures.append(f"{lost} lost (within the limit)" if run.acked_lost else "no data loss")
+        none = (
+            "no loss among the writes that were checked"
+            if run.program and run.program.unchecked
+            else "no data loss"
+        )
+        figures.append(f"{lost} lost (within the limit)" if run.acked_lost else none)
     if run.two_writers_s:
         figures.append(f"{rounded_seconds(run.two_writers_s)} of split brain (within the limit)")
     if run.downtime_s is not None and run.faults and not run.fast_forward:
@@ -185,6 +191,8 @@ def _primaries(run: RunReport) -> list[JSON]:
 
 def _failure(check: CheckResult) -> str:
     """Return the headline for a failed check."""
+    if headline := _details(check).get(HEADLINE):
+        return str(headline)
     value, limit = _number(check.value), _number(check.limit)
     if check.name in _LOSS_CHECKS and value and value > (limit or 0):
         missing = plural(value, "committed write is", "committed writes are")
@@ -214,7 +222,12 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
     is_explained_by_count = (check.verdict is Verdict.FAIL) == (lost > (limit or 0))
     details = _details(check)
     first_s, last_s = _number(details.get("lost_from_s")), _number(details.get("lost_until_s"))
-    if check.name == "restorable" or not is_explained_by_count or check.verdict not in _DECIDED:
+    if (
+        check.name == "restorable"
+        or run.program
+        or not is_explained_by_count
+        or check.verdict not in _DECIDED
+    ):
         detail = check.summary
     elif not lost:
         detail = f"{plural(run.acked_writes, 'write')} committed"
@@ -226,7 +239,13 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
         detail += f"; {_by_path(lost, run.acked_lost_direct)}"
     if (local := check.anomalies.get("local_lost")) and detail != check.summary:
         detail += f"; {plural(local, 'write')} lost after a warning that the commit was only local"
-    value = plural(lost, "write") if lost else "none" if check.verdict in _DECIDED else "none found"
+    value = (
+        plural(lost, "transaction" if run.program else "write")
+        if lost
+        else "none"
+        if check.verdict in _DECIDED
+        else "none found"
+    )
     stated = f"at most {plural(limit, 'write')}" if limit else ""
     return Statement(label, value, detail, stated, check.verdict)
 
@@ -260,6 +279,9 @@ def _downtime(run: RunReport, check: CheckResult | None, loss: CheckResult | Non
         detail = check.summary
     else:
         detail = ", ".join(parts) or ("the longest outage" if len(run.faults) > 1 else "")
+    if run.program and run.program.recovery and detail != check.summary:
+        has_recovered = run.program.recovered_after_cluster_s is not None
+        detail = "; ".join(filter(None, (detail * has_recovered, run.program.recovery)))
     if is_of_connections and detail != check.summary:
         own = (
             "" if run.outage_s is None else f" ({rounded_seconds(run.outage_s)} for the workload's sessions)"
@@ -409,12 +431,15 @@ def _rerun(replay: str, settings: Sequence[str]) -> str:
         return ""
     replaced = tuple(f"{setting.partition('=')[0]}=" for setting in settings)
     kept = ["outlast"]
-    for argument in arguments[1:]:
+    end = arguments.index("--") if "--" in arguments else len(arguments)
+    for argument in arguments[1:end]:
         if kept[-1] == "--set" and argument.startswith(replaced):
             kept.pop()
         else:
             kept.append(argument)
-    return shlex.join([*kept, *(part for setting in settings for part in ("--set", setting))])
+    return shlex.join(
+        [*kept, *(part for setting in settings for part in ("--set", setting)), *arguments[end:]]
+    )
 
 
 def _where_to_look(run: RunReport, check: CheckResult) -> str:
@@ -447,4 +472,4 @@ def _number(value: JSON) -> float | None:
 
 
 def _sentence(text: str) -> str:
-    return text if text.endswith(".") else f"{text}."
+    return text if text.endswith(".") or "\n" in text else f"{text}."

@@ -139,9 +139,11 @@ def _overview(out: Lines, run: RunReport, summary: RunSummary, *more: Span) -> N
     setup += [run.postgresql.label or ""]
     setup += dict.fromkeys(f"consistency {check.consistency}" for check in run.checks if check.consistency)
     settings = ", ".join(filter(None, setup))
+    headline, _, quoted = summary.headline.partition("\n")
     out.verdict(
         run.verdict,
-        summary.headline,
+        headline,
+        *((f"| {line}", "dim") for line in quoted.splitlines()),
         (f"{run.drill} on {run.system}" + (f" ({settings})" if settings else ""), ""),
         *more,
         (run.postgresql.warning or "", "bold yellow"),
@@ -169,6 +171,10 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
             out.field(statement.label, statement.text, "" if statement.is_measured else "dim")
         else:
             out.field(statement.label, f"{statement.text} [{verdict.upper()}]", VERDICT_STYLES[verdict])
+    if run.program:
+        for label, text in run.program.notes:
+            out.field(label, text)
+        out.command("Program output", run.program.output)
     if down := dict.fromkeys(name for fault in run.faults for name in fault.left_down):
         out.field(
             "Not tested", f"the return of {', '.join(down)}, whose server stays down until an operator acts"

@@ -72,7 +72,11 @@ class ClusterSubject(Subject):
     async def run(self, driver: RunDriver) -> RunResult:
         """Go through the loop while the live feed is published. Raises what ``run_loop`` raises."""
         async with self._feed.publishing():
-            result = await run_loop(self, driver, self.request.say)
+            try:
+                result = await run_loop(self, driver, self.request.say)
+            finally:
+                for program in self.load._programs.values():
+                    program.close()
             outages = (found.get("value") for found in result.document.findings if found["name"] == "outage")
             self._feed.outage_s = next((value for value in outages if isinstance(value, float)), None)
             self._feed.phase, self._feed.verdict = "done", result.verdict
@@ -149,6 +153,7 @@ class ClusterSubject(Subject):
             routed=tuple(self.load.routed),
             lateness=self.watch.lateness(self.fault_late_s, self.observer.look_s),
             probes=self.load.probes,
+            _programs=tuple(self.load._programs.values()),
         )
         self._feed.phase = "judging"
         async with keeping_probes():

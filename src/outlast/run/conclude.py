@@ -63,6 +63,7 @@ from outlast.run.request import RunRequest
 from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
 from outlast.systems.remote import require_sound_route
+from outlast.workloads._programs import ProgramRun
 from outlast.workloads.config import WorkerConfig
 
 CHECK_TIMEOUT_S: Final = 120.0
@@ -121,6 +122,7 @@ class RunRecord:
     resources: tuple[ResourceSample, ...] = ()
     waits: tuple[Said, ...] = ()
     probes: tuple[int, ...] = ()
+    _programs: tuple[ProgramRun, ...] = ()
 
 
 More = Callable[[History], tuple[list[Finding], dict[str, JSON]]]
@@ -163,6 +165,8 @@ async def conclude(
         resources=record.resources,
         operator_actions=operator_actions(cluster, record.start_ns),
     )
+    for program in record._programs:
+        history = await program.completed(history)
     model = outage_model(cluster, prepared.route)
     document = RunDocument(
         name=drill.name,

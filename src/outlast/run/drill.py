@@ -18,6 +18,7 @@ from outlast.clusters.observation import Observer
 from outlast.faults.base import Fault
 from outlast.faults.registry import fault
 from outlast.history.history import JSON, FaultRecord, History
+from outlast.history.store import load_run
 from outlast.moved import moved_names
 from outlast.notify.notifier import notifying
 from outlast.report.load_end import LOAD_END, LoadEnd
@@ -38,6 +39,7 @@ from outlast.run.resource_watch import ResourceWatch
 from outlast.systems.base import Cluster, OperatedByHand
 from outlast.systems.safety import adapted
 from outlast.units import NS_PER_S
+from outlast.workloads._programs import ProgramNotStartedError
 
 
 async def run_drill(
@@ -62,7 +64,12 @@ async def run_drill(
     subject = ClusterSubject(cluster, prepared, request, folder, Observer(cluster))
     about: dict[str, JSON] = {"lab": cluster.lab.name, "drill": prepared.drill.name, "run": folder.name}
     async with notifying(cluster, about, request.say) as tell:
-        result = await subject.run(_DrillDriver(subject, nemesis, injector))
+        try:
+            result = await subject.run(_DrillDriver(subject, nemesis, injector))
+        except ProgramNotStartedError:
+            if nemesis is not None:
+                raise
+            result = RunResult(*load_run(folder), folder)
         tell("verdict", {"verdict": str(result.verdict), "seed": request.seed, "replay": request.replay})
     return result
 
@@ -146,6 +153,7 @@ class _DrillDriver(RunDriver):
             kind = adapted(self._injector(step.fault), subject.cluster)
             await kind.set_up(subject.cluster, step.on, step.params)
         self._say("starting the workload")
+        subject.load._has_faults = bool(subject.prepared.plan) or not isinstance(self._nemesis, Nemesis)
         start_ns = await subject.load.start(drill.workloads(), drill.level, subject.prepared.route)
         self._end_ns = start_ns + int(drill.duration_s * NS_PER_S)
         self._nemesis.begin(start_ns)

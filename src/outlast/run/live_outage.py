@@ -11,12 +11,14 @@ from pathlib import Path
 
 import numpy as np
 
+from outlast.checkers._programs.downtime import ProgramOutage
 from outlast.checkers.availability.outage import OPEN_NS_MIN, Outage, longest_gap
 from outlast.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
 from outlast.checkers.base import Checker
 from outlast.checkers.combined import Combined
 from outlast.checkers.durability.writes import acks_of
 from outlast.clock import seconds_between
+from outlast.history._programs import commit_function
 from outlast.history.access import writes
 from outlast.history.history import History
 from outlast.history.op import NEVER, Ops
@@ -94,7 +96,10 @@ class OutageMeter:
         workers = recordings(self._folder)
         clients = [path for path in workers if not is_probe_name(path.name)] or workers
         for number, part in enumerate(self._parts or [None]):
-            if isinstance(part, Outage):
+            if isinstance(part, ProgramOutage):
+                either = Requests((part.workload, commit_function(part.workload)))
+                self._advance(number, Outage(REQUESTS, always_asking=True), either, clients, now_ns)
+            elif isinstance(part, Outage):
                 self._advance(number, part, None, clients, now_ns)
             elif isinstance(part, OnRequests) and isinstance(part.checker, Outage):
                 self._advance(number, part.checker, part.requests, clients, now_ns)

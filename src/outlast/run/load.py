@@ -29,6 +29,7 @@ from outlast.systems.credentials import PASSFILE
 from outlast.systems.safety import ConfinesLoad
 from outlast.workloads import WORKLOADS
 from outlast.workloads._connections import ProbesConnections
+from outlast.workloads._programs import ProgramRun, RunsProgram
 from outlast.workloads.base import Companion, LoadContext, Workload
 from outlast.workloads.config import CLIENT_HOST as CLIENT_HOST
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
@@ -69,6 +70,8 @@ class Load:
         self._host: Host | None = None
         self._companions: list[Companion] = []
         self._connections: ConnectionWatch | None = None
+        self._programs: dict[str, ProgramRun] = {}
+        self._has_faults = True
         self.routed: list[WorkerConfig] = []
         """The first worker's configuration of each workload, for the final read."""
 
@@ -101,8 +104,10 @@ class Load:
         host = self._host = self._host or await self._client_host()
         context = LoadContext(cluster, host, route, self._ops_folder.parent)
         for spec in sorted(workloads, key=lambda spec: not WORKLOADS[spec.name].is_kit):
-            await self._start_workload(context, spec, level)
+            await self._start_workload(context, spec, level, workloads)
         await self._first_acks(host)
+        for program in self._programs.values():
+            await program.wait_until_working(has_faults=self._has_faults)
         await self._probes_connected()
         return now_ns()
 
@@ -131,6 +136,7 @@ class Load:
         following = {worker.config.name for worker in self._following() if not worker.workload.is_kit}
         counts = live_counts(self._ops_folder) if following else ()
         acks = {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
+        acks |= {name: program.last_ack_ns() for name, program in self._programs.items()}
         if self._connections and (since_ns := self._connections.refreshed().failing_since_ns):
             acks["new connections"] = since_ns
         return acks
@@ -141,7 +147,11 @@ class Load:
         return tuple(self._probes)
 
     def _following(self) -> list[_Worker]:
-        return [worker for worker in self._workers if not _is_probe(worker.config)]
+        return [
+            worker
+            for worker in self._workers
+            if not _is_probe(worker.config) and worker.config.name not in self._programs
+        ]
 
     async def usage(self) -> Mapping[str, Usage]:
         """Return the usage of each running worker by name, or {} if it cannot be measured."""
@@ -178,7 +188,9 @@ class Load:
             return host
         raise ClusterError(f"the subnet {self._cluster.spec.subnet} has no free address for the clients")
 
-    async def _start_workload(self, context: LoadContext, spec: WorkloadSpec, level: str) -> None:
+    async def _start_workload(
+        self, context: LoadContext, spec: WorkloadSpec, level: str, specs: Sequence[WorkloadSpec]
+    ) -> None:
         workload = WORKLOADS[spec.name]
         await workload.set_up(context)
         base = WorkerConfig(
@@ -198,6 +210,10 @@ class Load:
         if configs and (companion := workload.companion(context, configs[0])):
             self._companions.append(companion)
             await companion.start()
+        if isinstance(workload, RunsProgram):
+            program = self._programs[spec.name] = workload._program_run(context, configs[0], specs)
+            self._companions.append(Companion(program.start, program.stop))
+            await program.start()
         if workload.is_kit:
             await self._spawn(context.host, workload, spec.name, configs)
             return
@@ -241,7 +257,9 @@ class Load:
             path = host.folder / f"{config.name}.json"
             config.write(path)
             argv.append(str(path))
-        env = None if configs[0].argv else WORKER_ENV  # a user's program would inherit it
+        env: Mapping[str, str] | None = None if configs[0].argv else WORKER_ENV  # a program would inherit it
+        if name in self._programs:
+            env = self._programs[name].env
         process = await host.spawn(Program(f"load:{name}", argv, f"log/{name}.log", env, module=forks))
         self._workers += [_Worker(workload, config, process) for config in configs]
 

@@ -32,6 +32,7 @@ from outlast.systems.base import CAPABILITIES, Cluster
 from outlast.systems.registry import system
 from outlast.systems.safety import HasSafetyLimits
 from outlast.workloads import WORKLOADS
+from outlast.workloads._programs import RunsProgram
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +117,8 @@ def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
     for name, asked in drill.workload.items():
         workload = WORKLOADS[name]
         workload.check_system(spec, workload.resolve(asked.params))
+        if isinstance(workload, RunsProgram):
+            workload._check_program(drill.workloads())
     check_limits_on(drill, spec)
     check_fast_forward(drill, spec)
     if (error := missing_checker_extra(drill)) is not None:

@@ -8,6 +8,8 @@ from typing import ClassVar, Final
 import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.durability.writes import seconds_in
 from outlast.checkers.values import any_of
 from outlast.history.history import History
 from outlast.history.op import Outcome
@@ -34,11 +36,24 @@ class CommandEnded:
         ok = int((told & ops.outcome_is(Outcome.OK)).sum())
         bad = [index for index in ends.tolist() if ops.outcome[index] != int(Outcome.OK)]
         summary = f"the program failed: {ops.error_text(bad[0])}" if bad else "the program exited normally"
+        if told.any():
+            summary += f"; it reported {plural(ok, 'successful operation')} and {plural(int(told.sum()) - ok, 'failure')}"
+        if not bad:
+            return Finding(self.name, Verdict.PASS, summary, value=0, limit=0)
+        at_ns = int(ops.complete_ns[bad[0]])
+        if at_ns >= history.end_ns:
+            sentence, remedy = (
+                "The program did not stop cleanly at the end of the run.",
+                "Exit within 5 s of SIGTERM.",
+            )
+        else:
+            sentence = f"The program exited at {seconds_in(history, at_ns):.1f} s."
+            remedy = "Handle the error. If a supervisor restarts it in production, set workload.command.restart=true."
         return Finding(
             self.name,
-            Verdict.FAIL if bad else Verdict.PASS,
-            f"{summary}; it reported {plural(ok, 'successful operation')} and "
-            f"{plural(int(told.sum()) - ok, 'failure')}",
+            Verdict.FAIL,
+            summary,
             value=len(bad),
             limit=0,
+            cause=Cause("program-exited", sentence, remedy=remedy),
         )

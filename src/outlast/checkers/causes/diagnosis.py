@@ -19,6 +19,7 @@ from outlast.checkers.causes.rules import CauseRule, LinePattern
 from outlast.checkers.causes.symptoms import Symptom, symptoms_of
 from outlast.checkers.definition import Slowed, definition_of
 from outlast.checkers.durability.writes import no_final_read, seconds_in
+from outlast.history._programs import PROGRAM_CAUSES
 from outlast.history.history import History, Said
 from outlast.history.op import NEVER
 from outlast.units import NS_PER_S
@@ -70,7 +71,7 @@ class Diagnostician:
 
     def explained(self, finding: Finding, history: History) -> Finding:
         """Return a finding with its cause, unless it passes."""
-        if finding.verdict is Verdict.PASS:
+        if finding.verdict is Verdict.PASS or (finding.cause and finding.cause.rule in PROGRAM_CAUSES):
             return finding
         try:
             cause = self.cause_of(finding, history)

@@ -12,6 +12,7 @@ import click
 from outlast.checkers.base import worst
 from outlast.cli._differences import accept_option
 from outlast.cli.console import OUT, Reporter
+from outlast.cli.experiments._own_program import DrillCommand, given_program, program_overrides
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
@@ -44,6 +45,7 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
 from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
+from outlast.hosts.code_folders import _PROGRAM_FOLDERS, _hidden_folders
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.report.junit import junit
 from outlast.report.run_report import RunReport
@@ -58,6 +60,7 @@ from outlast.run.prepare import PlannedDrill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.credentials import _ONLY_OWN_CLIENTS
 from outlast.workloads import WORKLOADS
+from outlast.workloads._programs import RunsProgram
 
 ALERTS: Final = "alerts"
 
@@ -70,6 +73,7 @@ class DrillOptions(RunOptions):
     rules_file: str | None = None
     dry_run: bool = False
     tap: bool = False
+    setup: tuple[str, ...] = ()
 
     @property
     def is_for_people(self) -> bool:
@@ -84,8 +88,8 @@ def _receive_files(_context: click.Context, _option: click.Parameter, file: str 
         receive(Path(file))
 
 
-@click.command()
-@click.argument("names", nargs=-1, required=True, metavar="NAME|FILE…")
+@click.command(cls=DrillCommand)
+@click.argument("names", nargs=-1, required=True, metavar="NAME|FILE… [-- PROGRAM…]")
 @click.option(
     "--packed",
     hidden=True,
@@ -105,6 +109,12 @@ def _receive_files(_context: click.Context, _option: click.Parameter, file: str 
         "--system",
         metavar="S",
         help="Preset or cluster file to run on. Default: the one that the drill specifies, or patroni.",
+    ),
+    click.option(
+        "--setup",
+        multiple=True,
+        metavar="COMMAND",
+        help="Shell command to run before PROGRAM, such as a migration. Can be repeated.",
     ),
     profile_option,
     runtime_option,
@@ -137,6 +147,9 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
 
     Each drill gets a new lab, unless --lab names a running one. Add -v for the full report.
 
+    A PROGRAM after -- replaces the drill's workload. It runs unmodified, with the connection settings in its
+    environment, and the verdict is about its own transactions.
+
     The by-hand drill injects no faults: it waits for you to break something, and then checks the result. A FILE.pgaf is
     a pg_auto_failover test specification.
     """
@@ -145,6 +158,9 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     as_it_is(options.lab, options.system is not None, for_cluster)
     if options.tap and (options.as_json or options.dry_run or ALERTS in names):
         raise ConfigError(f"cannot be used with --json, --dry-run or the {ALERTS} drill", key="--tap")
+    program = given_program()
+    if (program or options.setup) and any(name == ALERTS or format_of(name) for name in names):
+        raise ConfigError(f"the {ALERTS} drill and test specifications cannot run your program")
     if suffix := next(filter(None, map(format_of, names)), None):
         return _conclude(await _foreign(names, suffix, options), options)
     if options.dry_run:
@@ -158,10 +174,14 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
         return await _alerts(options, for_cluster)
     if options.rules_file is not None:
         raise ConfigError(f"can be used only with the {ALERTS} drill", key="--alerts")
-    planned = [plan(name, options, overrides) for name in names]
+    planned = [
+        plan(name, options, [*program_overrides(name, program, options.setup), *overrides]) for name in names
+    ]
     reports = []
     for name, (ready, spec) in zip(names, planned, strict=True):
         replay = ["outlast", "drill", name, *given(("--duration", options.duration)), *options.words()]
+        if program:
+            replay += [*given(*(("--setup", command) for command in options.setup)), "--", *program]
         with Reporter(f"drill {ready.drill.name}") as progress:
             result = await _run(ready, spec, options.request(replay, progress, overrides), progress)
         reports.append(result.report())
@@ -246,7 +266,11 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
     cluster = lookup.attach(options.lab, lookup.LOOK)
     lines: list[str] = []
     for name in names:
-        planned, _spec = plan(name, replace(options, lab=cluster.lab.name), overrides)
+        planned, _spec = plan(
+            name,
+            replace(options, lab=cluster.lab.name),
+            [*program_overrides(name, given_program(), options.setup), *overrides],
+        )
         lines += await dry_run(cluster, planned.plan, options.seed)
     if options.as_json:
         print_json({"lab": cluster.lab.name, "dry_run": list(lines)})
@@ -292,6 +316,10 @@ async def _run(
         one.kind in ("monitor", "witness") for one in spec.services
     )  # these are servers, not clients
     _ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
+    programs = [
+        (kind, one) for one in drill.workloads() if isinstance(kind := WORKLOADS[one.name], RunsProgram)
+    ]
+    _PROGRAM_FOLDERS.set(_hidden_folders(path for kind, one in programs for path in kind._program_paths(one)))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:
         prepared = prepare_drill(planned, cluster)

@@ -16,6 +16,7 @@ from outlast.clusters import lookup
 from outlast.clusters.service_registry import log_files
 from outlast.errors import ConfigError
 from outlast.report.literal import literal_text
+from outlast.workloads.config import CLIENT_HOST
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -41,6 +42,7 @@ async def logs(lab: str | None, node: str | None, lines: int, follow: bool, as_j
         raise ConfigError("--follow cannot be combined with --json")
     cluster = lookup.attach(lab)
     names = [member.name for member in cluster.spec.members()]
+    names += [CLIENT_HOST] * (CLIENT_HOST in cluster.lab.hosts and node is not None)
     if node is not None and node not in names:
         raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(names)}")
     chosen = [node] if node else names

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import re
 from collections.abc import Coroutine, Mapping
 from dataclasses import replace
@@ -82,6 +83,7 @@ class StackCluster(HostControl, ProbedServers):
             LAB_GAP: self.facts["gap"],
             _RULE_SETTINGS: dict(self.facts["settings"]),
         }
+        self._stated_dsn = self.facts["entry"]
         self._ways: dict[str, tuple[str, int]] = {}
         self._recordings: Path | None = None
 
@@ -137,6 +139,14 @@ class StackCluster(HostControl, ProbedServers):
             and not any(one.is_symlink() for one in (path, path.parent, root / "run"))
         ]
         return [*((str(path.parent), port) for path in sockets), ("127.0.0.1", self.lab.published[node].port)]
+
+    def _local_path(self, node: str, path: Path) -> Path:
+        """Return where this process finds a path of a host. Links are followed inside that host."""
+        root, inside = hosts.root_of(self.lab, node), Path("/")
+        for part in path.parts[1:]:
+            place = root / inside.relative_to("/") / part
+            inside = Path(os.path.normpath(inside / (place.readlink() if place.is_symlink() else part)))
+        return root / inside.relative_to("/")
 
     async def sighting(self, node: NodeSpec) -> ServerSighting:
         """Return what a server shows, or why it does not."""

@@ -205,6 +205,10 @@ class AttachedServers(ProbedServers):
             routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))
         return tuple(routes)
 
+    @property
+    def _stated_dsn(self) -> str:
+        return self.attached.clients or ""
+
     def _is_ours(self, seen: ServerSighting) -> bool:
         """Return whether a server belongs to the cluster that was attached: a forwarded port may lead elsewhere now."""
         return seen.survey is not None and self.attached.system_id in ("", seen.survey.system_id)

@@ -32,6 +32,7 @@ from outlast.systems import http
 from outlast.systems.base import Cluster
 from outlast.systems.remote import require_sound_route
 from outlast.workloads import WORKLOADS
+from outlast.workloads._programs import RunsProgram
 from outlast.workloads.base import OwnProgram
 
 EVERY_S: Final = 1.0
@@ -62,6 +63,13 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
             raise UnavailableError(
                 f"the workload {name} runs an external program, so it cannot use client_machines"
             )
+        if isinstance(workload, RunsProgram) and len(workloads) == 1:
+            unmeasured = ["two_writers_s", *(() if spec.params.get("stored_ids") else ("acked_lost",))]
+            if stated := [key for key in unmeasured if drill.checks.get(key, False) is not False]:
+                raise UnavailableError(
+                    f"cannot check {' and '.join(stated)} for a program on an attached cluster, whose WAL Outlast does not read",
+                    hint="run the drill in a lab, or use the line protocol and stored_ids with --set 'checks={acked_lost: 0}'",
+                )
         if limits.rate_per_s is None:
             continue
         if isinstance(workload, OwnProgram):

@@ -3,6 +3,7 @@
 from outlast.registry import MachineProgram, Plugin
 
 _DURABILITY = "outlast.checkers.durability.checks:CHECKS"
+_PROGRAMS = "outlast.checkers._programs.checks:CHECKS"
 _AVAILABILITY = "outlast.checkers.availability.checks:CHECKS"
 _CONSISTENCY = "outlast.checkers.consistency.checks:CHECKS"
 _RUN = "outlast.checkers.checks:CHECKS"
@@ -56,6 +57,10 @@ PLUGIN = Plugin(
         "read_errors": _AVAILABILITY,
         "command_ended": _AVAILABILITY,
         "command_outage": _AVAILABILITY,
+        "program_lost_writes": _PROGRAMS,
+        "program_split_brain": _PROGRAMS,
+        "program_outage": _PROGRAMS,
+        "sql_checks": _PROGRAMS,
         "log_order": _CONSISTENCY,
         "list_append": _CONSISTENCY,
         "rw_register": _CONSISTENCY,

@@ -14,6 +14,7 @@ from outlast.workloads.config import WorkerConfig
 
 _PROGRESS: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
 _TOTAL: Final = re.compile(r"number of transactions actually processed: ([0-9]+)")
+_ABORTED: Final = re.compile(r"client \d+ (script \d+ )?aborted")
 _FINISH_S: Final = 2.0
 
 
@@ -26,13 +27,20 @@ class PgbenchWorker(ProgramWorker):
         self._reported_s, self._counted, self._is_committing = 0.0, 0, False
         self._noted_ns = now_ns()
         self._alarm_ns = 0
+        self._has_worked = self._has_lost_client = False
 
     def _once(self) -> tuple[int, str]:
         self._reported_s, self._counted, self._is_committing = 0.0, 0, False
-        return super()._once()
+        self._has_lost_client = False
+        ended = super()._once()
+        self._restarts = self._has_worked  # a script that fails at once would fail again
+        return ended
 
     def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:
         """Send SIGALRM first: pgbench takes it for the end of its time, and prints its total."""
+        if self._has_lost_client and self._is_committing and process.poll() is None:
+            self._has_lost_client = False
+            process.send_signal(signal.SIGALRM)  # only a new pgbench connects that client again
         if self._stopped and self._is_committing and process.poll() is None:
             if not self._alarm_ns:
                 self._alarm_ns = now_ns()
@@ -43,6 +51,7 @@ class PgbenchWorker(ProgramWorker):
 
     def _heard(self, line: str) -> str:
         self._log(line)
+        self._has_lost_client |= bool(_ABORTED.search(line))
         if progress := _PROGRESS.match(line):
             at_s, tps = float(progress[1]), float(progress[2])
             if tps:
@@ -70,5 +79,6 @@ class PgbenchWorker(ProgramWorker):
         for at_ns in range(self._noted_ns - 2 * count, self._noted_ns, 2):
             self._count += 1
             self._counted += outcome is Outcome.OK
+            self._has_worked |= outcome is Outcome.OK
             recorder.invoke(_LINE, f, self._count, at_ns)
             recorder.complete(_LINE, tag, 0, at_ns + 1)

@@ -9,7 +9,9 @@ that its workload understands. It is stopped with SIGTERM, and how it ended is r
 
 from __future__ import annotations
 
+import contextlib
 import os
+import re
 import selectors
 import signal
 import subprocess
@@ -23,6 +25,7 @@ from urllib.parse import quote, urlencode
 from psycopg import pq
 from psycopg.conninfo import conninfo_to_dict
 
+from outlast._secrets import redacted_log
 from outlast.clock import now_ns
 from outlast.errors import ConfigError
 from outlast.history.op import NONE, Outcome
@@ -45,6 +48,7 @@ _PLACES: Final = {
     option.keyword.decode(): option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar
 }
 """libpq's environment variable for each parameter that has one."""
+_ERROR: Final = re.compile(r"[\w.]*(error|exception)\b|psycopg2?\.errors\.", re.IGNORECASE)
 _IN_AUTHORITY: Final = ("host", "port", "user", "dbname")
 
 
@@ -89,6 +93,10 @@ class ProgramWorker:
         function = self._recorder.function(config.name if self._in_kit else config.workload)
         self._attempts = LineRecorder(self._recorder, function)
         self._stopped = False
+        self._env = {**os.environ, **environment(config)}
+        self._restarts = workload.restarts
+        self._label = ""
+        """The name of a process that runs beside the main one."""
         self._count = 0
         self._since_ns = now_ns()
 
@@ -106,14 +114,23 @@ class ProgramWorker:
         with probing_connections(self._config), self._recorder:
             while True:
                 code, last = self._once()
-                if not self._workload.restarts or self._stopped:
+                if not self._restarts or self._stopped:
                     break
-                self._note(
-                    _LINE, self._config.workload, Outcome.FAIL, f"the program exited with code {code}: {last}"
-                )
+                if self._workload.restarts:
+                    self._note(
+                        _LINE,
+                        self._config.workload,
+                        Outcome.FAIL,
+                        f"the program exited with code {code}: {last}",
+                    )
+                self._log(f"outlast: starting it again after exit code {code}")
                 time.sleep(AGAIN_S)
-            good = code == 0 or (self._stopped and code in (-signal.SIGTERM, 128 + signal.SIGTERM))
-            failure = "" if good else f"exit code {code}: {last}"
+            is_supervised = self._label or self._restarts
+            good = code == 0 or (
+                self._stopped and (is_supervised or code in (-signal.SIGTERM, 128 + signal.SIGTERM))
+            )
+            which = f" of {self._label}" * bool(self._label)
+            failure = "" if good else f"exit code {code}{which}: {last}"
             if not self._in_kit:
                 self._note(_LIFE, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
             elif not self._stopped:
@@ -124,7 +141,7 @@ class ProgramWorker:
         try:
             process = subprocess.Popen(
                 list(self._config.argv),
-                env={**os.environ, **environment(self._config)},
+                env=self._env,
                 cwd=self._config.folder or None,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
@@ -137,7 +154,7 @@ class ProgramWorker:
             self._note(_LIFE, STARTED, Outcome.OK, "")
         assert process.stdout is not None
         os.set_blocking(process.stdout.fileno(), False)
-        last, rest, asked_ns = "", b"", 0
+        last, error, rest, asked_ns = "", "", b"", 0
         with selectors.DefaultSelector() as selector:
             selector.register(process.stdout, selectors.EVENT_READ)
             is_open = True
@@ -145,10 +162,11 @@ class ProgramWorker:
                 if is_open and selector.select(POLL_S):
                     read = process.stdout.read(LINE_MAX)
                     is_open = read != b""
-                    *lines, rest = (rest + (read or b"")).split(b"\n")
+                    *lines, rest = (rest + (read or b"\n" * bool(rest and not is_open))).split(b"\n")
                     rest = rest[-LINE_MAX:]
                     for line in lines:
-                        last = self._heard(line.decode(errors="replace").strip()) or last
+                        last = self._heard(line.decode(errors="replace").rstrip()) or last
+                        error = last if _ERROR.match(last) else error
                 elif not is_open:
                     time.sleep(POLL_S)
                 asked_ns = self._ask_to_end(process, asked_ns)
@@ -156,7 +174,12 @@ class ProgramWorker:
                     break
                 if process.poll() is not None and asked_ns and now_ns() - asked_ns > 2e9:
                     break  # a child of its own holds the pipe
-        return process.wait(), last
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(process.pid, signal.SIGKILL)  # its children would go on writing during the final read
+        process.stdout.close()
+        # Node, Java and psycopg print more lines after the error itself.
+        last = error if error and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
+        return process.wait(), redacted_log(last, [self._env.get("OUTLAST_PASSWORD", "")])
 
     def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:
         if not self._stopped or process.poll() is not None:
@@ -170,16 +193,17 @@ class ProgramWorker:
 
     def _heard(self, line: str) -> str:
         """Record a line that reports an operation, and log it unless it is routine of the driver kit."""
-        recorded = self._attempts.record(line)
+        recorded = self._attempts.record(line.strip())
         if not (recorded and self._in_kit and line.startswith(("invoke", "ok"))):
             self._log(line)
-        outcome = None if recorded else self._workload.heard(line)
+        outcome = None if recorded or self._label else self._workload.heard(line)
         if outcome is not None:
             self._note(_LINE, self._config.workload, outcome, line if outcome is not Outcome.OK else "")
         return line
 
     def _log(self, line: str) -> None:
-        print(f"{self._config.name}: {line}\n" if self._in_kit else f"{line}\n", end="", flush=True)
+        label = self._config.name if self._in_kit else self._label
+        print(f"{label}: {line}\n" if label else f"{line}\n", end="", flush=True)
 
     def _note(self, client: int, f: str, outcome: Outcome, error: str) -> None:
         """Record an operation that ended now and began when the one before it had ended."""

@@ -15,6 +15,7 @@ from typing import Final
 
 from outlast.errors import ConfigError
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
+from outlast.hosts.base import Host, Program
 
 FILES_MAX: Final = 1000
 BYTES_MAX: Final = 32 << 20
@@ -47,11 +48,24 @@ def is_hidden(path: Path) -> bool:
     return any(path == Path(place) or Path(place) in path.parents for place in PRIVATE_PLACES)
 
 
+def _is_file(path: Path) -> bool:
+    return os.path.isfile(path)  # noqa: PTH113 - Path raises for an argument that is too long to be a name
+
+
+async def _is_visible(host: Host, argv: Sequence[str]) -> bool:
+    """Return whether a host sees the current directory, and the files that a command names."""
+    paths = [Path.cwd(), *filter(_is_file, (Path.cwd() / argument for argument in argv))]
+    seen = await host.run(
+        Program("stat", ["stat", "-Lc", "%d:%i", *map(str, paths)], "log/usage.log"), timeout_s=10
+    )
+    return seen.stdout.split() == [f"{one.st_dev}:{one.st_ino}" for one in map(os.stat, paths)]
+
+
 def _brought(word: str, folder: Path, place: Path, aside: Path) -> str:
     """Return a word of the command, a path in it led to its copy."""
     path = Path(word)
     named = path if path.is_absolute() else folder / path
-    if not named.is_file() or not is_hidden(named) or Path(sys.prefix) in named.parents:
+    if not _is_file(named) or not is_hidden(named) or Path(sys.prefix) in named.parents:
         return word
     inside = named.is_relative_to(folder) and place != folder
     copy = place / named.relative_to(folder) if inside else aside / named.name

@@ -24,6 +24,7 @@ from outlast.plugins.postgres.servers.views import Connection, ServerView, serve
 from outlast.plugins.postgres.workloads.soak_rows import ROWS
 from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
 from outlast.systems.base import Cluster, HasServers
+from outlast.systems.safety import ConfinesLoad
 from outlast.systems.wait import wait_for
 from outlast.workloads.traits import write_function
 
@@ -42,6 +43,14 @@ AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activ
 # An asynchronous commit is visible before its WAL is written, and so lies beyond the position that standbys are
 # compared at. A commit of ours waits for the disk, and so flushes all before it.
 _FLUSH: Final = "SELECT pg_logical_emit_message(true, 'outlast', '')"
+# Extensions such as repmgr keep writing to theirs. On an attached cluster, only Outlast's own schema is read.
+_ALL_TABLES: Final = """
+SELECT c.oid::regclass::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind = 'r' AND relpersistence = 'p' AND nspname NOT IN ('pg_catalog', 'information_schema')
+AND (NOT %s OR nspname = current_schema) AND has_table_privilege(c.oid, 'SELECT')
+AND has_schema_privilege(n.oid, 'USAGE') AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = c.oid AND deptype = 'e')
+ORDER BY 1
+"""
 
 
 class SqlFinalRead:
@@ -64,7 +73,9 @@ class SqlFinalRead:
         self._patience_s = CATCH_UP_TIMEOUT_S if recovered else unscaled(LAST_LOOK_S)
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
-        self._tables = [table for workload in workloads for table in workload.tables]
+        listed = [one for one in workloads if not getattr(one, "_compares_all_tables", False)]
+        self._tables = [table for workload in listed for table in workload.tables]
+        self._compares_all = len(listed) < len(workloads)
         self._queries = {
             write_function(workload): workload.values_sql for workload in workloads if workload.values_sql
         }
@@ -92,8 +103,19 @@ class SqlFinalRead:
                 CATCH_UP_TIMEOUT_S,
                 "pending commits to be confirmed by a synchronous standby",
             )
-            if text(POSTGRESQL.of(cluster.spec).parameters.get("synchronous_commit")) == "off":
+            may_be_async = self._compares_all and not isinstance(
+                cluster, ConfinesLoad
+            )  # a program can SET it
+            if (
+                may_be_async
+                or text(POSTGRESQL.of(cluster.spec).parameters.get("synchronous_commit")) == "off"
+            ):
                 await connection.execute(_FLUSH)
+            if self._compares_all:
+                rows = await connection.execute(_ALL_TABLES, (isinstance(cluster, ConfinesLoad),))
+                self._tables = list(
+                    dict.fromkeys([*self._tables, *(row[0] for row in await rows.fetchall())])
+                )
             began_ns = now_ns()
             shown = await server_view(connection)
             values = {name: await values_of(connection, query) for name, query in self._queries.items()}

@@ -1,62 +1,56 @@
 """Workload ``command``: runs your own program, with the connection settings in its environment.
 
-    outlast load command --lab L -- python my_load.py
+    outlast drill primary-partition -- python my_load.py
     workload: {command: {argv: [python, my_load.py]}}
 
-It passes when the program ends with 0, or lives until it is asked to end (SIGTERM) and then does. What it prints may
-say more: see ``own_program``, and docs/guides/test-your-application.md.
+Its commits are read from the servers, so it needs no changes. See docs/guides/test-your-application.md.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
-from outlast.plugins.postgres.workloads.program import ProgramWorkload
+from outlast.plugins.postgres._application.settings import COMMAND
+from outlast.plugins.postgres._application.workload import ApplicationWorkload
 from outlast.workloads.parameters import Parameter
 
 if TYPE_CHECKING:
     from outlast.config import WorkloadSpec
+    from outlast.systems.base import Cluster
+    from outlast.systems.defaults import RenderedSettings
+    from outlast.workloads.base import LoadContext
+    from outlast.workloads.config import WorkerConfig
 
 
 @dataclass(frozen=True, slots=True)
-class CommandWorkload(ProgramWorkload):
+class CommandWorkload(ApplicationWorkload):
     """Runs any program."""
 
     name: ClassVar[str] = "command"
     _example = "{argv: [python3, app.py]}"
-    parameters: ClassVar[tuple[Parameter, ...]] = (
-        Parameter("argv", "list", None, "the program to run, followed by its arguments"),
-    )
-    checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
+    parameters: ClassVar[tuple[Parameter, ...]] = COMMAND
     takes_clients: ClassVar[bool] = False
-    unjudged_limits: ClassVar[tuple[str, ...]] = ("replicas_equal",)
-    """Outlast compares only the tables of its own workloads, and does not know the program's."""
+    unjudged_limits: ClassVar[tuple[str, ...]] = ()
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the program and its arguments. Raises ConfigError when there is none."""
-        argv = given.get("argv")
-        unknown = [key for key in given if key != "argv"]
-        if unknown:
-            raise ConfigError(
-                "unknown setting for this workload",
-                key=f"workload.command.{unknown[0]}",
-                hint="the only valid setting is argv",
-            )
-        if not isinstance(argv, list | tuple) or not argv or not all(isinstance(word, str) for word in argv):
+        argv = self._settings(given).argv
+        if not argv:
             raise ConfigError(
                 "must be a list of strings: the program and its arguments",
                 key="workload.command.argv",
-                hint="run `outlast load command --lab LAB -- PROGRAM [ARGS...]`",
+                hint="run `outlast drill NAME -- PROGRAM [ARGS...]`",
             )
         return tuple(argv)
 
     def check_settings(self, spec: WorkloadSpec) -> None:
         """Also raise ConfigError for several clients. The default number cannot be told from one that was not set."""
-        ProgramWorkload.check_settings(self, spec)
+        ApplicationWorkload.check_settings(self, spec)
         if spec.clients.follow not in (1, type(spec.clients)().follow):
             raise ConfigError(
                 "cannot be set: Outlast starts the program once",
@@ -64,7 +58,32 @@ class CommandWorkload(ProgramWorkload):
                 hint="pass the number of clients to the program in argv",
             )
 
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Return its one worker, without the timeouts that Outlast gives its own clients."""
+        (config,) = await ApplicationWorkload.configs(self, context, spec, base)
+        return [replace(config, dsn=self._own_dsn(context.cluster, spec, config.dsn))]
+
+    def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
+        """Return the settings that Outlast passes to the program."""
+        from outlast.plugins.postgres.clients.defaults import rendered_clients
+
+        return [rendered_clients(spec, self._own_dsn(cluster, spec, ""))]
+
+    def _own_dsn(self, cluster: Cluster, spec: WorkloadSpec, dsn: str) -> str:
+        from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+        given = conninfo_to_dict(dsn)
+        given.pop("tcp_user_timeout", None)
+        if "connect" not in spec.timeouts:
+            given["connect_timeout"] = conninfo_to_dict(getattr(cluster, "_stated_dsn", "")).get(
+                "connect_timeout"
+            )
+        return make_conninfo("", **given)
+
     def heard(self, line: str) -> Outcome | None:
-        """Return what a line of its output says of an operation; None: nothing."""
-        word = line.split(maxsplit=1)[0].lower().rstrip(":,") if line else ""
-        return {"ok": Outcome.OK, "error": Outcome.FAIL}.get(word)
+        """Return the outcome of a line such as ``ok``, ``ok 3 ms`` or ``error: timeout``; None for any other."""
+        if re.match(r"\s*(ok(\s|$)|OK\s*\d*$)", line):
+            return Outcome.OK
+        return Outcome.FAIL if re.match(r"\s*(error\b|ERROR$)", line) else None

@@ -1,20 +1,24 @@
-"""Workload ``pgbench``: runs pgbench's TPC-B-like transactions through the route.
+"""Workload ``pgbench``: runs your pgbench scripts, or pgbench's TPC-B-like transactions, through the route.
 
-It ends at the first connection that it loses, so it is started again until the time is over. It reports its
-transactions once a second, so the outage is measured to a second. Its tables are made first, with
-100,000 accounts. https://www.postgresql.org/docs/current/pgbench.html
+pgbench ends when it loses its connections, so it is started again until the time is over. Its commits are read from the
+servers. The built-in script gets tables with 100,000 accounts. https://www.postgresql.org/docs/current/pgbench.html
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import codecs
+import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
+from outlast.plugins.postgres._application.settings import PGBENCH, Settings
+from outlast.plugins.postgres._application.workload import ApplicationWorkload
 from outlast.plugins.postgres.workloads.base import refuse_tls
-from outlast.plugins.postgres.workloads.program import ProgramWorkload
+from outlast.workloads.parameters import Parameter
 
 if TYPE_CHECKING:
     from outlast.config import ClusterSpec, WorkloadSpec
@@ -35,10 +39,36 @@ _TABLES: Final = (
     "INSERT INTO pgbench_tellers SELECT n, 1, 0 FROM generate_series(1, 10) AS n",
     "INSERT INTO pgbench_accounts SELECT n, 1, 0, '' FROM generate_series(1, 100000) AS n",
 )
+_UNLESS_LOADED: Final = (
+    f"DO $$ BEGIN IF to_regclass('pgbench_accounts') IS NULL THEN {'; '.join(_TABLES)}; END IF; END $$"
+)
+_KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=1"
+"""Without them, a client that waits for a reply never notices that its server has lost power."""
+
+
+def _scripts(settings: Settings) -> list[tuple[str, bytes, int]]:
+    """Return the name, text and weight of each script. Raises ConfigError."""
+    scripts = []
+    for given in settings.scripts:
+        weighted = re.fullmatch(r"(.+)@([0-9]+)", given)
+        path = Path(weighted[1] if weighted else given).expanduser()
+        try:
+            text = path.read_bytes().removeprefix(codecs.BOM_UTF8)
+            problem = "it is not UTF-8 text" if b"\0" in text else "" if text.strip() else "it is empty"
+        except OSError as error:
+            problem = str(error.strerror)
+        if problem:
+            raise ConfigError(
+                f"cannot use {path}: {problem}",
+                key="workload.pgbench.scripts",
+                hint="name a pgbench script, relative to the current directory",
+            )
+        scripts.append((path.name, text, int(weighted[2]) if weighted else 1))
+    return scripts
 
 
 @dataclass(frozen=True, slots=True)
-class PgbenchWorkload(ProgramWorkload):
+class PgbenchWorkload(ApplicationWorkload):
     """Runs pgbench."""
 
     name: ClassVar[str] = "pgbench"
@@ -49,14 +79,13 @@ class PgbenchWorkload(ProgramWorkload):
         "pgbench_tellers",
     )
     setup: ClassVar[tuple[str, ...]] = _TABLES
-    checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
+    parameters: ClassVar[tuple[Parameter, ...]] = PGBENCH
     restarts: ClassVar[bool] = True
-    worker_module: ClassVar[str] = "outlast.workloads.worker"
     takes_rate: ClassVar[bool] = True
 
     def check_settings(self, spec: WorkloadSpec) -> None:
         """Also raise ConfigError for a rate that is too low to measure downtime."""
-        ProgramWorkload.check_settings(self, spec)
+        ApplicationWorkload.check_settings(self, spec)
         if spec.rate_per_s is not None and spec.rate_per_s < _RATE_PER_S_MIN:
             raise ConfigError(
                 f"must be at least {_RATE_PER_S_MIN}/s, because pgbench's random pauses would count as downtime",
@@ -64,13 +93,41 @@ class PgbenchWorkload(ProgramWorkload):
                 hint="use the append workload for lower rates",
             )
 
+    def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+        ApplicationWorkload._check_program(self, specs)
+        given = {one.name: one.params for one in specs}
+        if _scripts(self._settings(given[self.name])) and "command" in given:
+            raise ConfigError(
+                "cannot be combined with the command workload, because their commits cannot be told apart",
+                key="workload.pgbench.scripts",
+                hint="run pgbench as one of workload.command.processes",
+            )
+
+    async def set_up(self, context: LoadContext) -> None:
+        """Do nothing: ``configs`` knows whether the scripts need pgbench's tables."""
+
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return its one worker, with the rate among pgbench's arguments."""
-        (config,) = await ProgramWorkload.configs(self, context, spec, base)
-        rate = ("-R", f"{spec.rate_per_s:f}") if spec.rate_per_s else ()
-        return [replace(config, argv=(*config.argv, *rate))]
+        """Create the tables if they are needed, and return its one worker with the scripts copied to its host."""
+        from outlast.plugins.postgres.clients.sql_load import create_tables
+
+        settings = self._settings(spec.params)
+        scripts = _scripts(settings)
+        if not scripts:
+            await create_tables(self, context.cluster)
+        elif not settings.setup and any(b"pgbench_" in text for _, text, _ in scripts):
+            await create_tables(self, context.cluster, [_UNLESS_LOADED])
+        (config,) = await ApplicationWorkload.configs(self, context, spec, base)
+        argv = [*config.argv, *(("-R", f"{spec.rate_per_s:f}") if spec.rate_per_s else ())]
+        for number, (name, text, weight) in enumerate(scripts):
+            argv += ["-f", f"{await context.host.put(f'pgbench/{number}/{name}', text)}@{weight}"]
+        if timeout := re.search(
+            r"\btcp_user_timeout=[1-9]\d*", config.dsn
+        ):  # these have no environment variables
+            argv.append(f"{timeout[0]} {_KEEPALIVES}")
+            config = replace(config, dsn=f"{config.dsn} {_KEEPALIVES}")
+        return [replace(config, argv=tuple(argv))]
 
     def worker(self, config: WorkerConfig) -> Worker:
         """Return a worker that counts pgbench's transactions."""
@@ -83,19 +140,22 @@ class PgbenchWorkload(ProgramWorkload):
         refuse_tls(self, spec)
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
-        """Return pgbench with its arguments. Raises ConfigError for settings, of which it has none."""
-        for key in given:
-            raise ConfigError(
-                "unknown setting for this workload",
-                key=f"workload.pgbench.{key}",
-                hint="choose one of: clients, rate",
-            )
-        from outlast.plugins.postgres.builds.install import (
-            find,  # here: it brings the hosts, which no worker needs
+        """Return pgbench with its arguments, apart from the scripts. Raises ConfigError."""
+        settings = self._settings(given)
+        variables = [f"-D{name}={value}" for name, value in settings.define.items()]
+        return (
+            "pgbench",
+            "-n",
+            "-c",
+            str(max(1, clients)),
+            "-T",
+            str(FOREVER_S),
+            "-P",
+            "1",
+            "-M",
+            settings.protocol,
+            *variables,
         )
-
-        program = find(None).program("pgbench")
-        return (program, "-n", "-c", str(max(1, clients)), "-T", str(FOREVER_S), "-P", "1", "-s", "1")
 
     def heard(self, line: str) -> Outcome | None:
         """A line of progress is a second with transactions, or one without."""

@@ -1,0 +1,233 @@
+"""A program's downtime, and how much later than the cluster it recovered."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from outlast.checkers._programs.losses import listed, with_headline
+from outlast.checkers._programs.requests import record_of
+from outlast.checkers.availability.command import ENDED
+from outlast.checkers.availability.outage import Outage
+from outlast.checkers.base import Finding, Verdict, worst
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.durability.writes import acks_of, durable_acks_of, seconds_in
+from outlast.history._programs import ProgramRecord, commit_function
+from outlast.history.history import JSON, History
+from outlast.history.op import I64, NONE, Mask, Outcome
+from outlast.history.wording import rounded_seconds, seconds_beside
+from outlast.units import NS_PER_S
+
+RECOVERY: Final = "program_recovery"
+RECOVERED_AFTER: Final = "recovered_after_cluster_s"
+"""In the details of the evidence: the recovery in words, and its delay, which is None if the program never recovered."""
+
+_IDLE_NS: Final = 3 * NS_PER_S
+"""A program that has done nothing for this long, and for three of its usual pauses, is not working."""
+_PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
+"""A longer pause between the connection probe's commits is downtime of the cluster."""
+_SAME_TIME_S: Final = 1.0
+_STEADY_COMMITS: Final = 5
+_ADVICE: Final = (
+    "Reconnect after a connection error, and set connect_timeout, tcp_user_timeout and TCP keepalives, so that the "
+    "program does not wait for a server that is gone."
+)
+
+
+class _Gap(NamedTuple):
+    finding: Finding
+    start_ns: int
+    end_ns: int
+    ended: bool
+
+
+@dataclass(frozen=True, slots=True)
+class ProgramOutage(Outage):
+    """The longest time without a surviving commit, or without an operation that the program reported as successful."""
+
+    def _of_workload(self, history: History) -> Finding:
+        record, function = record_of(history, self.workload), commit_function(self.workload)
+        ops = history.ops
+        reported, committed = acks_of(history, self.workload), acks_of(history, function)
+        if not history.programs or not (reported | committed).any():
+            return Outage._of_workload(self, history)
+        work_ns = np.sort(ops.complete_ns[reported | committed])
+        if reason := _untested(history, record, work_ns):
+            return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
+        history = _while_running(history, work_ns)
+        gaps = [self._gap(history, self.workload, reported)] if reported.any() else []
+        tables: list[str] = []
+        # The commits of a program that mostly reads say little about its downtime.
+        if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
+            overall = self._gap(history, function, durable_acks_of(history, function))
+            stalled = dict(self._stalled_tables(history, record, overall))
+            if self.workload == "pgbench":  # it reports only once a second
+                gaps = []
+            gaps += [overall, *stalled.values()]
+            tables = list(stalled)
+        verdict = worst(one.finding.verdict for one in gaps)
+        gap = max(gaps, key=lambda one: (one.finding.verdict is verdict, one.end_ns - one.start_ns))
+        finding = self._described(history, record, gap, tables)
+        pause_s = _pause_ns(work_ns) / NS_PER_S
+        over_s = (gap.end_ns - gap.start_ns) / NS_PER_S - (self.limit or 0)
+        if verdict is Verdict.FAIL and gap.ended and pause_s > max(over_s, _SAME_TIME_S):
+            summary = f"{finding.summary}; that may include its usual pause of {rounded_seconds(pause_s)}"
+            return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
+        return finding
+
+    def _gap(self, history: History, function: str, served: Mask) -> _Gap:
+        """Return the longest gap between some operations. The others of this function are left out."""
+        ops = history.ops
+        if not served.any():  # none survived: the first stands for the start
+            served = np.arange(len(ops)) == np.argmax(acks_of(history, function))
+        only = replace(ops, value=np.where(served | ~ops.outcome_is(Outcome.OK), ops.value, NONE))
+        finding = Outage(function, self.limit, lasting=False)._of_workload(replace(history, ops=only))
+        details = finding.evidence[0].details
+        start_ns, end_ns = (
+            history.start_ns + int(float(str(details[key])) * NS_PER_S) for key in ("from_s", "until_s")
+        )
+        return _Gap(finding, start_ns, end_ns, bool(details["ended"]))
+
+    def _stalled_tables(
+        self, history: History, record: ProgramRecord, overall: _Gap
+    ) -> Iterator[tuple[str, _Gap]]:
+        """Yield the tables that were written steadily until the outage, and stayed idle long after it.
+
+        Otherwise a worker's heartbeats would hide a web server that never reconnects.
+        """
+        ops, function = history.ops, commit_function(self.workload)
+        durable = durable_acks_of(history, function)
+        for table in sorted({name for names in record.tables for name in names}):
+            served = durable & np.isin(
+                ops.key, [key for key, names in enumerate(record.tables) if table in names]
+            )
+            if overall.ended and _is_steady(history, times := ops.complete_ns[served]):
+                gap = self._gap(history, function, served)
+                margin_ns = max(_IDLE_NS, 10 * _pause_ns(np.sort(times)))
+                is_of_fault = any(abs(gap.start_ns - one.started_ns) < _IDLE_NS for one in history.faults)
+                is_longer = gap.end_ns - gap.start_ns > overall.end_ns - overall.start_ns + margin_ns
+                if is_longer and (is_of_fault or abs(gap.start_ns - overall.start_ns) < _IDLE_NS):
+                    yield table, gap
+
+    def _described(self, history: History, record: ProgramRecord, gap: _Gap, tables: list[str]) -> Finding:
+        """Return a gap's finding with how the program's recovery compares with the cluster's."""
+        finding, back_ns = gap.finding, _cluster_back_ns(history, record, gap)
+        if back_ns is None or not history.faults:
+            return finding
+        who = f"your program's writes to {listed(tables)}" if tables else "your program"
+        late_s = max(0, gap.end_ns - back_ns) / NS_PER_S
+        if not gap.ended:
+            recovery = f"{who} never recovered, although the cluster accepted writes for the last {rounded_seconds(late_s)}"
+        elif late_s < _SAME_TIME_S:
+            recovery = f"{who} recovered within {_SAME_TIME_S:g} s of the cluster"
+        else:
+            recovery = f"{who} recovered {rounded_seconds(late_s)} later than the cluster"
+        lasted = seconds_beside((gap.end_ns - gap.start_ns) / NS_PER_S, self.limit)
+        details: dict[str, JSON] = {
+            RECOVERY: recovery,
+            RECOVERED_AFTER: round(late_s, 3) if gap.ended else None,
+        }
+        evidence = replace(finding.evidence[0], details={**finding.evidence[0].details, **details})
+        if gap.ended:
+            finding = replace(finding, summary=f"{finding.summary}; {recovery}", evidence=(evidence,))
+        else:
+            evidence = replace(
+                evidence, message=f"no successful operation after {seconds_in(history, gap.start_ns):.1f} s"
+            )
+            finding = replace(
+                finding, summary=f"at least {lasted} of downtime; {recovery}", evidence=(evidence,)
+            )
+        is_own_fault = late_s >= _SAME_TIME_S and (
+            not gap.ended or back_ns - gap.start_ns <= (self.limit or 0) * NS_PER_S
+        )
+        if finding.verdict is not Verdict.FAIL or not is_own_fault:
+            return finding
+        sentence = f"New connections could commit from {seconds_in(history, back_ns):.1f} s on, so the rest of the delay was in your program."
+        finding = replace(finding, cause=Cause("program-slow-to-recover", sentence, remedy=_ADVICE))
+        over = f", so its downtime of {lasted} is over the limit of {self.limit:g} s" * gap.ended
+        return with_headline(finding, f"Y{recovery[1:]}{over}.")
+
+
+def _pause_ns(times_ns: I64) -> int:
+    """Return the pause that a program makes again and again, also between bursts: the third longest, at most."""
+    pauses = np.sort(np.diff(times_ns))
+    return int(pauses[min(len(pauses) * 9 // 10, max(0, len(pauses) - 3))]) if len(pauses) else 0
+
+
+def _is_steady(history: History, times_ns: I64) -> bool:
+    """Return whether these commits went on without a long pause up to the first fault."""
+    fault_ns = min((fault.started_ns for fault in history.faults), default=0)
+    before = np.sort(times_ns[(times_ns >= history.start_ns) & (times_ns < fault_ns)])
+    if len(before) < _STEADY_COMMITS:
+        return False
+    longest_ns = int(np.diff(before, append=fault_ns).max())
+    return fault_ns - before[0] > max(NS_PER_S, 3 * longest_ns)
+
+
+def _exit_ns(history: History) -> int | None:
+    """Return when a program of one process finished by itself, without an error."""
+    ops = history.ops
+    ends = np.flatnonzero(ops.f_is(ENDED))
+    first = ends[np.argmin(ops.process[ends])] if len(ends) else None
+    if first is None or ops.outcome[first] != Outcome.OK or ops.complete_ns[first] >= history.end_ns:
+        return None
+    return int(ops.complete_ns[first])
+
+
+def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
+    """Return why the faults did not meet a working program, or ""."""
+    if not history.faults:
+        return ""
+    if not record.has_connected:
+        return "\n".join(["your program was not seen to connect. Its output ends with:", *record.last_lines])
+    fault_ns = min(fault.started_ns for fault in history.faults)
+    idle_ns = fault_ns - int(work_ns[work_ns <= fault_ns].max(initial=history.start_ns))
+    if (exit_ns := _exit_ns(history)) and max(exit_ns, work_ns[-1]) < max(
+        one.started_ns for one in history.faults
+    ):
+        return (
+            f"your program finished at {seconds_in(history, exit_ns):.1f} s, before a fault was injected; give it more "
+            "work, or set workload.command.restart=true"
+        )
+    if idle_ns > max(
+        min(_IDLE_NS, fault_ns - history.start_ns - NS_PER_S // 2), NS_PER_S, 3 * _pause_ns(work_ns)
+    ):
+        return (
+            f"your program had committed nothing for {rounded_seconds(idle_ns / NS_PER_S)} when the first fault was "
+            "injected; move its start-up work to a set-up step, and keep it busy"
+        )
+    return ""
+
+
+def _while_running(history: History, work_ns: I64) -> History:
+    """Return the history up to the program's last work, if it then finished by itself with nothing left to recover from."""
+    exit_ns, last_ns = _exit_ns(history), int(work_ns[-1])
+    if not history.faults:
+        return replace(
+            history,
+            start_ns=max(history.start_ns, int(work_ns[0])),
+            end_ns=last_ns if exit_ns else history.end_ns,
+        )
+    settled_ns = max(fault.at_ns for fault in history.faults)
+    if exit_ns is None or exit_ns - last_ns > _IDLE_NS or last_ns < settled_ns:
+        return history
+    ops = history.ops
+    timeline = int(ops.timeline[ops.outcome_is(Outcome.OK) & (ops.complete_ns <= last_ns)].max())
+    has_followed = not timeline or history.final is None or timeline == history.final.timeline
+    return replace(history, end_ns=min(last_ns, history.end_ns)) if has_followed else history
+
+
+def _cluster_back_ns(history: History, record: ProgramRecord, gap: _Gap) -> int | None:
+    """Return when the cluster's own downtime within a gap ended, or None if it did not."""
+    times = record.writable_ns or [one.end_ns for one in history.connections if one.outcome == "committed"]
+    if not times or (times[-1] < gap.end_ns - _IDLE_NS):
+        return None
+    pauses = [
+        (end - start, end)
+        for start, end in zip(times, times[1:], strict=False)
+        if end > gap.start_ns and start < gap.end_ns and end - start > _PROBE_PAUSE_NS
+    ]
+    return max(pauses)[1] if pauses else gap.start_ns

@@ -1,0 +1,218 @@
+"""What became of a program's data: lost commits, a second primary, and the drill's own SQL checks."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
+
+import numpy as np
+
+from outlast.checkers._programs.requests import record_of
+from outlast.checkers.base import Evidence, Finding, Verdict, worst
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.durability.lost_writes import LostWrites
+from outlast.checkers.durability.split_brain import SplitBrain
+from outlast.checkers.durability.writes import acks_of, durable_acks_of, no_final_read
+from outlast.history._programs import HEADLINE, UNCERTAIN, IdComparison, ProgramRecord, commit_function
+from outlast.history.history import History
+from outlast.history.wording import joined, plural
+
+_TABLES_MAX: Final = 5
+
+
+@dataclass(frozen=True, slots=True)
+class CommitCounts:
+    """A program's commits. tables: how many of the lost ones wrote to each table, the greatest first."""
+
+    committed: int
+    lost: int
+    uncertain: int
+    tables: dict[str, int]
+
+    @classmethod
+    def of(cls, history: History, record: ProgramRecord) -> CommitCounts:
+        """Count them."""
+        ops, function = history.ops, commit_function(record.workload)
+        acked = acks_of(history, function)
+        lost = acked & ~durable_acks_of(history, function)
+        tables = Counter[str]()
+        for key, count in zip(*np.unique(ops.key[lost], return_counts=True), strict=True):
+            tables.update(dict.fromkeys(record.tables[key], int(count)))
+        uncertain = int((ops.f_is(function) & ops.error_is(UNCERTAIN)).sum()) + record.unrecorded
+        return cls(int(acked.sum()), int(lost.sum()), uncertain, dict(tables.most_common()))
+
+
+def listed(names: Sequence[str], count: int | None = None) -> str:
+    """Return the first names, and how many more there are."""
+    shown = names[:_TABLES_MAX]
+    more = (len(names) if count is None else count) - len(shown)
+    return joined([*shown, f"{more:,} more"] if more else shown)
+
+
+def with_headline(finding: Finding, headline: str) -> Finding:
+    """Return a finding with the sentence that a report leads with if this finding decides the verdict."""
+    first, *rest = finding.evidence or [Evidence(finding.summary, ())]
+    return replace(finding, evidence=(replace(first, details={**first.details, HEADLINE: headline}), *rest))
+
+
+@dataclass(frozen=True, slots=True)
+class ProgramLosses:
+    """Holds ``acked_lost`` to a limit. Its value is the lost commits, or the missing IDs if those are more.
+
+    Args:
+        required: Whether the limit is stated, and only this program can be held to it.
+        is_alone: Whether the drill has no other workload.
+    """
+
+    workload: str
+    limit: int = 0
+    required: bool = False
+    is_alone: bool = True
+
+    name: ClassVar[str] = "lost_writes"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return UNKNOWN if the commits that are uncertain, or were not seen, could exceed the limit."""
+        record = record_of(history, self.workload)
+        counts, ids = CommitCounts.of(history, record), record.ids or IdComparison()
+        if not (counts.committed or counts.uncertain or ids.acked or record.gaps):
+            return self._unmeasured(history, record)
+        if history.final is None:
+            return no_final_read(self.name, self.limit)
+        lost = max(counts.lost, ids.missing)
+        # The IDs say exactly what the program was told, which settles what the servers leave open.
+        is_open = not ids.acked and (bool(record.gaps) or lost + counts.uncertain > self.limit)
+        finding = Finding(
+            self.name,
+            Verdict.FAIL if lost > self.limit else Verdict.UNKNOWN if is_open else Verdict.PASS,
+            "; ".join(_loss_clauses(counts, record)),
+            value=lost,
+            limit=self.limit,
+            anomalies={
+                name: count for name, count in (("lost", lost), ("uncertain", counts.uncertain)) if count
+            },
+            evidence=tuple(_loss_evidence(history, record, deadline)) if counts.lost else (),
+        )
+        if finding.verdict is not Verdict.FAIL:
+            return finding
+        what = f"{plural(lost, 'committed transaction')}, in {listed(list(counts.tables))}"
+        if lost > counts.lost + counts.uncertain or not counts.lost:
+            what = f"{plural(lost, 'acknowledged ID')}: {listed(ids.first_missing, lost)}"
+        return with_headline(
+            finding, f"Your program lost {what}{f' (limit: {self.limit:,})' * bool(self.limit)}."
+        )
+
+    def _unmeasured(self, history: History, record: ProgramRecord) -> Finding:
+        may_have_lost = record.is_measured and self.is_alone and bool(record.unchecked and history.faults)
+        if record.is_measured and not record.unchecked:
+            summary = "the program committed no change"
+        else:
+            summary = (
+                f"{joined(record.unchecked or ['its writes'])} were not checked; stored_ids can check them"
+            )
+        verdict = Verdict.UNKNOWN if self.required or may_have_lost else Verdict.PASS
+        return Finding(self.name, verdict, summary, limit=self.limit)
+
+
+def _loss_clauses(counts: CommitCounts, record: ProgramRecord) -> Iterator[str]:
+    total = plural(counts.committed, "committed transaction")
+    if counts.lost:
+        tables = listed([f"{name} ({count:,})" for name, count in counts.tables.items()])
+        yield f"{counts.lost:,} of {total} lost, in {tables}"
+    elif counts.committed:
+        yield f"{total} survived"
+    if discarded := counts.uncertain - record.unrecorded:
+        yield f"{discarded:,} more {'is' if discarded == 1 else 'are'} uncertain (discarded, and possibly acknowledged)"
+    if record.unrecorded:
+        yield (
+            f"{plural(record.unrecorded, 'transaction is', 'transactions are')} uncertain (finished, but not yet in "
+            "the WAL when a server stopped, as with synchronous_commit=off)"
+        )
+    if (ids := record.ids) and ids.acked:
+        which = f" ({listed(ids.first_missing, ids.missing)})" * bool(ids.missing)
+        yield f"{ids.missing:,} of {plural(ids.acked, 'acknowledged ID')} missing{which}"
+    yield from record.gaps
+
+
+def _loss_evidence(history: History, record: ProgramRecord, deadline: int) -> Iterator[Evidence]:
+    for piece in LostWrites(commit_function(record.workload)).check(history, deadline).evidence:
+        tables = record.tables[history.ops.key[piece.ops[0]]]
+        rest = piece.message.removeprefix(f"write {piece.details['value']}")
+        details = {**piece.details, "tables": [*tables]}
+        yield Evidence(f"a transaction on {listed(tables)}{rest}", piece.ops, details)  # type: ignore[arg-type]
+
+
+@dataclass(frozen=True, slots=True)
+class ProgramSplitBrain:
+    """Looks for two primaries among those on which the program committed."""
+
+    workload: str
+    limit: float = 0.0
+    required: bool = False
+
+    name: ClassVar[str] = "split_brain"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the finding of ``SplitBrain``, or one without a value if no commit was seen."""
+        function = commit_function(self.workload)
+        if acks_of(history, function).any():
+            return SplitBrain(function, self.limit).check(history, deadline)
+        verdict = Verdict.UNKNOWN if self.required else Verdict.PASS
+        return Finding(
+            self.name, verdict, "no commit of the program was seen on the servers", limit=self.limit
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class SqlChecks:
+    """Fails for duplicated IDs and broken invariants. Missing IDs count as lost writes."""
+
+    workload: str
+    expects_ids: bool = False
+
+    name: ClassVar[str] = "sql_checks"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return UNKNOWN for a query that could not be evaluated."""
+        results = list(self._results(record_of(history, self.workload)))
+        if not results:
+            return no_final_read(self.name)
+        verdict = worst(verdict for verdict, _ in results)
+        summary = "; ".join(
+            text for one, text in results if one is not Verdict.PASS or verdict is Verdict.PASS
+        )
+        finding = Finding(self.name, verdict, summary)
+        if verdict is not Verdict.FAIL:
+            return finding
+        cause = Cause(
+            "program-sql-check",
+            "The data that remained after the run does not pass the drill's own queries.",
+            remedy="Run the drill with --keep, and inspect the data with `outlast psql`. A retry after a commit whose "
+            "reply was lost stores a row twice, unless a unique key prevents it.",
+        )
+        return with_headline(replace(finding, cause=cause), f"{summary[0].upper()}{summary[1:]}.")
+
+    def _results(self, record: ProgramRecord) -> Iterator[tuple[Verdict, str]]:
+        if (ids := record.ids) is not None:
+            if ids.error or not (ids.stored or ids.acked):
+                yield Verdict.UNKNOWN, f"the query stored_ids failed: {ids.error or 'it returned no rows'}"
+            elif ids.duplicated:
+                which = listed(ids.first_duplicated, ids.duplicated)
+                yield (
+                    Verdict.FAIL,
+                    f"your program stored {plural(ids.duplicated, 'ID')} more than once: {which}",
+                )
+            elif self.expects_ids and not ids.acked:
+                yield Verdict.UNKNOWN, "acked_ids matches nothing in the program's output"
+            else:
+                caveat = "" if ids.acked else " (set acked_ids to look for missing ones too)"
+                yield Verdict.PASS, f"no duplicates among {plural(ids.stored, 'stored ID')}{caveat}"
+        for one in record.invariants:
+            if one.holds is None:
+                yield Verdict.UNKNOWN, f'the invariant "{one.name}" could not be checked: {one.reason}'
+            elif one.holds:
+                yield Verdict.PASS, f'the invariant "{one.name}" holds'
+            else:
+                yield Verdict.FAIL, f'the invariant "{one.name}" does not hold: {one.reason}'

@@ -1,0 +1,229 @@
+"""Decides for each of a program's commits whether it was acknowledged, when, and whether it survived.
+
+A discarded commit is lost only if it was certainly acknowledged, and harmless only if it certainly was not. Every
+other one is uncertain.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
+from enum import Enum, auto
+from functools import partial
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from outlast.history.history import FaultRecord, FinalRead
+from outlast.history.op import NEVER
+from outlast.plugins.postgres._application.sampling import XID_MASK, Sample, Term
+from outlast.plugins.postgres._application.tables import Author, Written
+from outlast.plugins.postgres._application.wal import Commit, Decoder, Relation
+from outlast.plugins.postgres._application.wal_copy import WalDirectory
+
+_REPLY_NS: Final = 20_000_000
+"""The time that a server is given to send its reply after a commit became visible."""
+_SHUTDOWN_NS: Final = 250_000_000
+"""A wait that ends this shortly before the sampler's own connection was ended by the same shutdown."""
+_UNFLUSHED_NS: Final = 30_000_000_000
+"""Three times the greatest wal_writer_delay."""
+_BYPASSES_MIN: Final = 3
+_WAITING_SETTINGS: Final = frozenset({"on", "true", "yes", "1", "remote_write", "remote_apply"})
+
+
+class Ack(Enum):
+    """Whether the program was told that a commit had succeeded."""
+
+    YES = auto()
+    NO = auto()
+    UNCERTAIN = auto()
+
+
+class Transaction(NamedTuple):
+    """A commit of the program or of the connection probe. Times are monotonic."""
+
+    node: str
+    timeline: int
+    xid: int
+    lsn: int
+    written: Written
+    began_ns: int
+    ended_ns: int
+    ack: Ack
+    survived: bool
+
+
+class _Seen(NamedTuple):
+    """What the samples show of a commit.
+
+    Attributes:
+        sample: The index of the first sample that sees it, or of the last one before the server stopped answering.
+        seen_ns: When it was first seen: in that sample if it is visible, and otherwise in the WAL.
+        has_waited: Whether it was seen waiting for a standby.
+    """
+
+    commit: Commit
+    written: Written
+    sample: int
+    is_visible: bool
+    has_waited: bool
+    began_ns: int
+    ended_ns: int
+    seen_ns: int
+
+
+def surviving_end(term: Term, final: FinalRead, survivor: WalDirectory) -> int:
+    """Return the position up to which a term's WAL is part of the final primary's history.
+
+    The bytes are compared too: two servers can use one timeline number, and a power loss can discard WAL without a fork.
+    """
+    wal, starts = term.wal, final.timeline_starts
+    if wal.timeline not in dict(starts):
+        return 0
+    fork = min((lsn for timeline, lsn in starts if timeline > wal.timeline), default=final.lsn)
+    return min(fork, wal.shared_until(partial(survivor.read_history, starts), 0, skip_missing=True))
+
+
+class TermCommits:
+    """The commits of one term.
+
+    Args:
+        term: It has at least one sample.
+        written: Tells whose a commit is.
+        faults: Those of the run.
+    """
+
+    def __init__(
+        self, term: Term, written: Callable[[frozenset[Relation]], Written], faults: Sequence[FaultRecord]
+    ) -> None:
+        self._term = term
+        self._samples = samples = term.samples
+        self._flushed = list(accumulate((one.flushed for one in samples), max))
+        self._received = list(accumulate((max(one.received, default=0) for one in samples), max))
+        self._last_of = {one.connection: one for one in samples}
+        self._recorded_ns: dict[int, int] = {}
+        self._seen: list[_Seen] = []
+        for commit in Decoder(term.wal.page).commits(term.wal.start, term.wal.end):
+            for xid in commit.xids:
+                self._recorded_ns.setdefault(xid, commit.clock_ns)
+            if (what := written(commit.relations)).author is not Author.OTHER:
+                self._seen.append(self._observe(commit._replace(relations=frozenset()), what))
+        own = [one for one in self._seen if one.written.author is Author.PROGRAM]
+        self._last_began_ns = max((one.began_ns for one in own), default=0)
+        bypasses = {
+            one.sample for one in own if one.is_visible and not one.has_waited and self._is_unconfirmed(one)
+        }
+        self._always_waits = term.commit_settings <= _WAITING_SETTINGS and len(bypasses) < _BYPASSES_MIN
+        self._cuts = [fault for fault in faults if not self._had_clients_during(fault)]
+
+    @property
+    def may_lack_commits(self) -> bool:
+        """Whether acknowledged commits may be missing from the end of the copy."""
+        if self._term.wal.end < self._samples[max(0, len(self._samples) - 3)].flushed:
+            return True
+        return not self._term.is_complete and not (self._always_waits and self._samples[-1].is_sync)
+
+    def transactions(self, surviving_lsn: int) -> Iterator[Transaction]:
+        """Yield the commits. Those up to surviving_lsn survived."""
+        node, timeline = self._term.node, self._term.wal.timeline
+        for seen in self._seen:
+            commit, survived = seen.commit, seen.commit.lsn <= surviving_lsn
+            if survived:
+                if seen.written.author is Author.SCHEMA:
+                    continue
+                was_interrupted = seen.has_waited and (not seen.is_visible or self._is_unconfirmed(seen))
+                ack = Ack.UNCERTAIN if was_interrupted else Ack.YES
+            else:
+                ack = self._ack_of_discarded(seen)
+            yield Transaction(
+                node,
+                timeline,
+                commit.xids[0],
+                commit.lsn,
+                seen.written,
+                seen.began_ns,
+                seen.ended_ns,
+                ack,
+                survived,
+            )
+
+    def unrecorded(self, before_ns: int) -> int:
+        """Return how many transactions were visible, but not in the WAL, when the server stopped before this time.
+
+        With synchronous_commit off, a crash loses them without a trace of whose they were.
+        """
+        count = 0
+        for earlier, sample in zip(self._samples, self._samples[1:], strict=False):
+            last = self._last_of[sample.connection]
+            if earlier.connection == last.connection and last.at_ns < min(
+                before_ns, sample.at_ns + _UNFLUSHED_NS
+            ):
+                xids = {xid & XID_MASK for xid in range(earlier.next_xid, sample.next_xid)}
+                xids.difference_update(sample.uncommitted, sample.running)
+                # After a crash, other transactions get the same IDs.
+                count += sum(self._recorded_ns.get(xid, NEVER) > last.clock_ns for xid in xids)
+        return count
+
+    def _observe(self, commit: Commit, written: Written) -> _Seen:
+        samples, xid = self._samples, commit.xids[0]
+        index = max(0, bisect_left(self._flushed, commit.lsn) - 1)
+        has_waited, earliest_ns = False, 0
+        while True:
+            sample = samples[index]
+            is_last = sample is self._last_of[sample.connection]
+            is_visible = sample.sees(xid) and (not is_last or commit.clock_ns <= sample.clock_ns)
+            if is_visible:
+                break
+            has_waited, earliest_ns = has_waited or xid in sample.waiting, sample.asked_ns
+            if is_last:  # a restart makes a commit visible without acknowledging it
+                break
+            index += 1
+        growth = self._term.wal.growth
+        seen_ns = sample.at_ns if is_visible else growth[bisect_left(growth, (commit.lsn, 0))][1]
+        # The samples bound the time, because a fault may have moved the server's clock.
+        began_ns = min(seen_ns, commit.clock_ns - sample.clock_ns + sample.at_ns)
+        ended_ns = max(began_ns, earliest_ns) + 1
+        return _Seen(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
+
+    def _is_unconfirmed(self, seen: _Seen) -> bool:
+        """Return whether a visible commit needed a standby, and none had it."""
+        around = self._samples[max(0, seen.sample - 1) : seen.sample + 2]
+        return all(one.is_sync for one in around) and seen.commit.lsn > self._received[seen.sample]
+
+    def _ack_of_discarded(self, seen: _Seen) -> Ack:
+        sample = self._samples[seen.sample]
+        if sample.is_sync and (seen.has_waited or self._always_waits):
+            if not seen.is_visible:
+                return Ack.UNCERTAIN if seen.commit.lsn <= self._term.replicated else Ack.NO
+            if self._is_unconfirmed(seen):
+                if self._last_of[sample.connection].at_ns - sample.at_ns < _SHUTDOWN_NS:
+                    return Ack.NO if seen.has_waited else Ack.UNCERTAIN
+                if (
+                    seen.has_waited
+                ):  # a cancelled wait reports success with a warning; a terminated one does not
+                    return Ack.UNCERTAIN
+        is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
+        return Ack.YES if is_certain else Ack.UNCERTAIN
+
+    def _could_reply(self, seen: _Seen, sample: Sample) -> bool:
+        """Return whether the server and the program's connections outlasted a commit."""
+        replied_ns = seen.seen_ns + _REPLY_NS
+        if any(
+            fault.started_ns < replied_ns and seen.began_ns < (fault.end_ns or NEVER) for fault in self._cuts
+        ):
+            return False
+        if not seen.is_visible:
+            return not sample.is_sync and self._last_began_ns > replied_ns
+        if self._last_began_ns > replied_ns:
+            return True
+        later = next((one for one in self._samples[seen.sample :] if one.asked_ns > replied_ns), None)
+        sessions = min(one.sessions for one in self._samples[max(0, seen.sample - 3) : seen.sample + 1][:3])
+        return later is not None and later.connection == sample.connection and later.sessions >= sessions
+
+    def _had_clients_during(self, fault: FaultRecord) -> bool:
+        """Return whether replies reached the clients' host during a fault.
+
+        A new connection proves that, and so do more commits than there were connections.
+        """
+        start_ns, end_ns = fault.at_ns + _REPLY_NS, fault.healing_ns or NEVER
+        authors = [one.written.author for one in self._seen if start_ns < one.began_ns < end_ns]
+        return Author.PROBE in authors or len(authors) > max(1, *(one.sessions for one in self._samples))

@@ -1,0 +1,129 @@
+"""The environment in which a user's program runs: her own, with the lab's database in place of hers."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from string import Template
+from typing import Final
+from urllib.parse import quote, urlencode
+
+from psycopg.conninfo import conninfo_to_dict
+
+from outlast.errors import ConfigError
+from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres.clients.own_program import environment
+from outlast.workloads.config import WorkerConfig
+
+PRIMARY_NAME: Final = "primary.outlast"
+CLIENT_PROGRAMS: Final = (
+    "psql",
+    "pgbench",
+    "pg_dump",
+    "pg_dumpall",
+    "pg_restore",
+    "pg_isready",
+    "createdb",
+    "dropdb",
+)
+_OTHER_DATABASE: Final = re.compile(
+    r"PG(HOST|HOSTADDR|PORT|DATABASE|USER|PASS\w+|SERVICE\w*|SSL\w*|REQUIRE\w+|GSS\w+|CHANNELBINDING)"
+)
+_SYSTEM_DIRECTORY: Final = re.compile(r"(/usr(/local)?)?/s?bin/?")
+_PROVIDED: Final = (
+    *("PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSFILE", "DATABASE_URL", "JDBC_DATABASE_URL"),
+    *("OUTLAST_HOST", "OUTLAST_PORT", "OUTLAST_PASSWORD"),
+)
+
+
+def search_path(settings: Settings) -> str:
+    """Return the user's PATH. Unless she sets it, Outlast's Python comes after her own and before the system's."""
+    if "PATH" in settings.env:
+        return Template(settings.env["PATH"]).safe_substitute(os.environ)
+    own, directories = str(Path(sys.executable).parent), os.get_exec_path()
+    first = next(
+        (at for at, one in enumerate(directories) if _SYSTEM_DIRECTORY.fullmatch(one)), len(directories)
+    )
+    return os.pathsep.join([*directories[:first], own, *directories[first:]])
+
+
+def check_runnable(workload: str, settings: Settings) -> None:
+    """Raise ConfigError for a program or a variable that does not exist."""
+    commands = [("setup", one) for one in settings.setup[:1]]
+    if not settings.setup:  # which may build the others
+        commands = [("argv", tuple(settings.argv))]
+        commands += [(f"processes.{name}", one) for name, one in settings.processes.items()]
+    for key, argv in commands:
+        if argv and argv[0] not in CLIENT_PROGRAMS and not shutil.which(argv[0], path=search_path(settings)):
+            raise ConfigError(
+                f"program not found, or not executable: {argv[0][:200]}",
+                key=f"workload.{workload}.{key}",
+                hint="specify a path, or the name of a program on PATH",
+            )
+    for name, value in settings.env.items():
+        if unknown := [
+            one for one in Template(value).get_identifiers() if one not in (*_PROVIDED, *os.environ)
+        ]:
+            raise ConfigError(
+                f"the variable {unknown[0]} is not set",
+                key=f"workload.{workload}.env.{name}",
+                hint=f"Outlast provides {', '.join(_PROVIDED)}; write $$ for a dollar sign",
+            )
+
+
+def program_environment(config: WorkerConfig, settings: Settings, *, is_lab: bool) -> dict[str, str]:
+    """Return all of a program's variables."""
+    variables = {
+        name: value for name, value in os.environ.items() if not (is_lab and _OTHER_DATABASE.fullmatch(name))
+    }
+    variables |= connection_variables(config, is_lab=is_lab)
+    variables.setdefault("PYTHONUNBUFFERED", "1")  # otherwise SIGTERM discards the end of its output
+    stated = {name: Template(value).safe_substitute(variables) for name, value in settings.env.items()}
+    return variables | stated | {"PATH": search_path(settings)}
+
+
+def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str]:
+    """Return the route in the forms that libpq, URL parsers and JDBC accept."""
+    variables = environment(config)
+    given = {key: str(value) for key, value in conninfo_to_dict(config.dsn).items()}
+    hosts, ports = given.get("host", ""), given.get("port", "5432").split(",")
+    places = variables["DATABASE_URL"].partition("@")[2].partition("/")[0]
+    if set(ports) == {"5432"}:  # general URL parsers accept commas in the host, but only one port
+        variables["DATABASE_URL"] = variables["DATABASE_URL"].replace(places, f"{hosts}:5432", 1)
+    names = {"user": "user", "connect_timeout": "connectTimeout", "options": "options"}
+    jdbc = {
+        names.get(key, key): value
+        for key, value in given.items()
+        if key in (*names, "sslmode", "sslrootcert")
+    }
+    if given.get("target_session_attrs") in ("read-write", "primary"):
+        jdbc["targetServerType"] = "primary"
+    database = quote(given.get("dbname", ""))
+    variables["JDBC_DATABASE_URL"] = (
+        f"jdbc:postgresql://{places}/{database}?{urlencode(jdbc, quote_via=quote)}"
+    )
+    variables["OUTLAST_HOST"] = PRIMARY_NAME if is_lab and "," in hosts else hosts
+    variables["OUTLAST_PORT"] = ports[0]
+    if is_lab:
+        variables["OUTLAST_PASSWORD"] = config.password(given["user"])
+    return variables
+
+
+def hosts_file(variables: Mapping[str, str], primary_address: str) -> str:
+    """Return the program's /etc/hosts. Its length is constant, so that it can be overwritten in one write.
+
+    A driver that takes one host, such as node-postgres, looks up the list of hosts as if it were a name. That name
+    follows the primary, as a DNS record would. Drivers that understand the list never use it.
+    """
+    names = variables["PGHOST"].split(",")
+    addresses = variables.get("PGHOSTADDR", variables["PGHOST"]).split(",")
+    lines = ["127.0.0.1 localhost client-1", "::1 localhost"]
+    lines += [f"{address} {name}" for address, name in zip(addresses, names, strict=False) if address != name]
+    if len(names) > 1:
+        address = primary_address if primary_address in addresses else addresses[0]
+        lines.append(f"{address:15} {PRIMARY_NAME} {variables['PGHOST']}")
+    return "\n".join(lines) + "\n"

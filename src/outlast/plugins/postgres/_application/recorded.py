@@ -1,0 +1,92 @@
+"""Puts a program's commits into a run's history, beside the operations that it reported itself."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from outlast.history._programs import UNCERTAIN, ProgramRecord, commit_function
+from outlast.history.history import History
+from outlast.history.op import Mask, Ops, Outcome, event_positions
+from outlast.plugins.postgres._application.commits import Ack, Transaction
+from outlast.plugins.postgres._application.tables import Author
+from outlast.plugins.postgres._application.watch import Measured
+from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX
+from outlast.plugins.postgres.clients.own_program import CLIENTS
+from outlast.workloads.config import WorkerConfig
+
+
+def attempts(ops: Ops, config: WorkerConfig) -> Mask:
+    """Return the operations that began with an ``invoke`` line."""
+    return ops.f_is(config.workload) & ((ops.process - config.first_process) % CLIENTS < OPEN_MAX)
+
+
+def with_commits(
+    history: History, config: WorkerConfig, record: ProgramRecord, measured: Measured
+) -> History:
+    """Return the history with one operation for each commit. The final read lists those that survived."""
+    ops, function = history.ops, commit_function(config.workload)
+    own = [one for one in measured.transactions if one.written.author is not Author.PROBE]
+    probes = (one for one in measured.transactions if one.written.author is Author.PROBE)
+    keys = {tables: key for key, tables in enumerate(dict.fromkeys(one.written.tables for one in own))}
+    kept, invoked = ~ops.f_is(function), attempts(ops, config)
+    reports = bool(invoked.any()) or config.workload == "pgbench"
+    if invoked.any() or (not reports and sum(one.began_ns > history.start_ns for one in own) > 1):
+        kept &= invoked | ~ops.f_is(config.workload)  # lines that merely start with "ok" are the last resort
+    record = replace(
+        record,
+        has_connected=record.has_connected or reports or bool(own),
+        tables=tuple(keys),
+        unrecorded=measured.unrecorded,
+        gaps=tuple(measured.gaps),
+        writable_ns=tuple(sorted(one.ended_ns for one in probes if one.survived and one.ack is Ack.YES)),
+    )
+    final = history.final
+    if final is not None and own:
+        final = replace(
+            final, values={**final.values, function: np.flatnonzero([one.survived for one in own])}
+        )
+    ops = _merged(ops, kept, config, own, [keys[one.written.tables] for one in own])
+    return replace(history, ops=ops, final=final, programs=(*history.programs, record))
+
+
+def _error(transaction: Transaction) -> str:
+    if transaction.ack is Ack.YES:
+        return ""
+    is_doubtful = transaction.ack is Ack.UNCERTAIN and not transaction.survived
+    return UNCERTAIN if is_doubtful else "no standby confirmed the commit"
+
+
+def _merged(ops: Ops, kept: Mask, config: WorkerConfig, own: list[Transaction], keys: list[int]) -> Ops:
+    function, errors = commit_function(config.workload), [_error(one) for one in own]
+    f_names = tuple(dict.fromkeys((*ops.f_names, function)))
+    node_names = tuple(dict.fromkeys((*ops.node_names, *(one.node for one in own))))
+    error_names = tuple(dict.fromkeys((*ops.error_names, *filter(None, errors))))
+    added = {
+        "process": [config.first_process + config.clients] * len(own),
+        "f": [f_names.index(function)] * len(own),
+        "key": keys,
+        "value": range(len(own)),
+        "invoke_ns": [one.began_ns for one in own],
+        "complete_ns": [one.ended_ns for one in own],
+        "outcome": [int(Outcome.INFO if error else Outcome.OK) for error in errors],
+        "node": [node_names.index(one.node) for one in own],
+        "timeline": [one.timeline for one in own],
+        "lsn": [one.lsn for one in own],
+        "error": [error_names.index(error) if error else -1 for error in errors],
+    }
+    columns: dict[str, Any] = {
+        name: np.concatenate([getattr(ops, name)[kept], np.array(values, getattr(ops, name).dtype)])
+        for name, values in added.items()
+    }
+    order = np.argsort(columns["invoke_ns"], kind="stable")
+    columns = {name: column[order] for name, column in columns.items()}
+    columns["invoke_pos"], columns["complete_pos"] = event_positions(
+        columns["invoke_ns"], columns["complete_ns"]
+    )
+    if ops.payload is not None:
+        payload = [ops.payload[index] for index in np.flatnonzero(kept).tolist()] + [None] * len(own)
+        columns["payload"] = [payload[index] for index in order.tolist()]
+    return replace(ops, f_names=f_names, node_names=node_names, error_names=error_names, **columns)

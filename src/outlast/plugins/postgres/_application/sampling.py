@@ -1,0 +1,223 @@
+"""Samples every primary of a lab, and keeps a copy of its WAL.
+
+A commit becomes visible only when its wait for a standby has ended, just before the server acknowledges it. So the WAL
+tells what was committed, and the snapshots tell what was acknowledged.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import deque
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import psycopg
+
+from outlast.clock import now_ns
+from outlast.pace import scaled
+from outlast.plugins.postgres._application.wal_copy import WalCopy, WalDirectory
+from outlast.plugins.postgres.servers.views import COMMIT_SETTING, Connection, fetch_within, within
+from outlast.systems.base import Cluster, HasServers
+
+INTERVAL_S: Final = 0.1
+_AT_RISK_INTERVAL_S: Final = 0.01
+"""While a standby is missing or behind. Only then can a commit be lost that is older than the last sample."""
+_STANDBY_INTERVAL_S: Final = 0.25
+_TIMEOUT_S: Final = 2.0
+_SILENT_NS: Final = 200_000_000
+XID_MASK: Final = 0xFFFFFFFF
+
+_SERVER: Final = f"""
+SELECT current_setting('data_directory'), pg_size_bytes(current_setting('wal_segment_size')),
+       ARRAY(SELECT lower(split_part(one, '=', 2)) FROM pg_db_role_setting, unnest(setconfig) one
+             WHERE one LIKE 'synchronous_commit=%') || lower(coalesce(({COMMIT_SETTING}), 'on'))
+"""
+_REPLAYED: Final = "SELECT pg_is_in_recovery(), (pg_last_wal_replay_lsn() - '0/0')::int8"
+_SAMPLE: Final = b"""
+SELECT ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int,
+       (extract(epoch FROM clock_timestamp()) * 1e6)::int8 * 1000,
+       (pg_current_wal_flush_lsn() - '0/0')::int8,
+       txid_snapshot_xmax(txid_current_snapshot()),
+       ARRAY(SELECT txid_snapshot_xip(txid_current_snapshot()) %% 4294967296),
+       ARRAY(SELECT x %% 4294967296 FROM generate_series(%s::int8, txid_snapshot_xmax(txid_current_snapshot()) - 1) x
+             WHERE txid_status(x) <> 'committed'),
+       coalesce(array_agg(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep'), '{}'),
+       count(*) FILTER (WHERE backend_type = 'client backend' AND application_name <> 'outlast'
+                        AND usesysid = (SELECT oid FROM pg_authid WHERE rolname = %s)),
+       current_setting('synchronous_standby_names') <> '',
+       coalesce(array_agg(host(client_addr)) FILTER (WHERE sync_priority > 0), '{}'),
+       coalesce(array_agg((write_lsn - '0/0')::int8) FILTER (WHERE write_lsn IS NOT NULL), '{}')
+FROM pg_stat_get_activity(NULL) LEFT JOIN pg_stat_get_wal_senders() USING (pid)
+"""
+
+
+class Sample(NamedTuple):
+    """A primary at one moment, which lies between asked_ns and at_ns.
+
+    Attributes:
+        connection: Counts the sampler's connections. If it changes, the server may have restarted.
+        next_xid: With ``running``, the snapshot. It alone has 64 bits.
+        uncommitted: The transactions since the previous sample that are running or were rolled back.
+        waiting: The transactions that wait for a standby.
+        sessions: How many connections the application has.
+        is_sync: Whether synchronous_standby_names is set.
+        sync_standbys: The addresses of the standbys that can confirm a commit.
+        received: How far each standby has written the WAL.
+    """
+
+    connection: int
+    asked_ns: int
+    at_ns: int
+    timeline: int
+    clock_ns: int
+    flushed: int
+    next_xid: int
+    running: list[int]
+    uncommitted: list[int]
+    waiting: list[int]
+    sessions: int
+    is_sync: bool
+    sync_standbys: list[str]
+    received: list[int]
+
+    def sees(self, xid: int) -> bool:
+        """Return whether a transaction had finished."""
+        return 0 < (self.next_xid - xid) & XID_MASK < 1 << 31 and xid not in self.running
+
+
+@dataclass(eq=False)
+class Term:
+    """The time in which one server was the primary of one timeline.
+
+    Attributes:
+        commit_settings: The values of synchronous_commit in its configuration and for its roles.
+        is_complete: Whether its WAL was read to the end after the last sample.
+        replicated: How far a synchronous standby had this WAL after the last sample.
+    """
+
+    node: str
+    wal: WalCopy
+    commit_settings: set[str]
+    samples: list[Sample] = field(default_factory=list)
+    is_complete: bool = False
+    replicated: int = 0
+
+
+@dataclass
+class _Server:
+    pending: deque[Sample] = field(default_factory=deque)
+    commit_settings: set[str] = field(default_factory=set)
+    connections: int = 0
+    replayed: int = 0
+    standby_ns: int = 0
+    standbys_max: int = 1
+    term: Term | None = None
+
+
+class Sampler:
+    """Watches the servers. Run ``sample`` for each node, and call ``copy_wal`` from one thread."""
+
+    def __init__(self, cluster: Cluster, folder: Path) -> None:
+        assert isinstance(cluster, HasServers)
+        self._cluster = cluster
+        self._folder = folder
+        self._servers = {node.name: _Server() for node in cluster.spec.nodes}
+        self.directories: dict[str, WalDirectory] = {}
+        self.terms: list[Term] = []
+        self.has_seen_session = False
+        self.last_error = ""
+
+    async def sample(self, node: str) -> None:
+        """Sample a server until cancelled."""
+        while True:
+            try:
+                connection = await self._cluster.connect(node, timeout_s=scaled(_TIMEOUT_S))
+                async with contextlib.AsyncExitStack() as stack:
+                    stack.push_async_callback(connection.close)
+                    await self._sample_on(node, connection)
+            except (psycopg.Error, OSError) as error:
+                self.last_error = f"{node}: {str(error).strip()}"
+            await asyncio.sleep(_STANDBY_INTERVAL_S)
+
+    async def _sample_on(self, node: str, connection: Connection) -> None:
+        server, timeout_s = self._servers[node], scaled(_TIMEOUT_S)
+        connection.prepare_threshold = 1
+        await within(
+            connection,
+            connection.execute("SET plan_cache_mode = force_generic_plan; SET jit = off"),
+            timeout_s,
+        )
+        ((data, segment_bytes, settings),) = await fetch_within(connection, _SERVER, timeout_s)
+        local_path = getattr(self._cluster, "_local_path", lambda _, path: path)
+        self.directories[node] = WalDirectory(local_path(node, Path(data, "pg_wal")), segment_bytes)
+        server.commit_settings.update(settings)
+        server.connections += 1
+        while (row := (await fetch_within(connection, _REPLAYED, timeout_s))[0])[0]:
+            server.replayed, server.standby_ns = row[1] or 0, now_ns()
+            await asyncio.sleep(_STANDBY_INTERVAL_S)
+        recent: deque[Sample] = deque()
+        cursor = connection.cursor()
+        while True:
+            asked_ns, since = now_ns(), recent[-1].next_xid if recent else None
+            await within(connection, cursor.execute(_SAMPLE, (since, self._cluster.spec.user)), timeout_s)
+            sample = Sample(server.connections, asked_ns, now_ns(), *(await cursor.fetchall())[0])
+            server.pending.append(sample)
+            self.has_seen_session |= sample.sessions > 0
+            server.standbys_max = max(server.standbys_max, len(sample.received))
+            recent.append(sample)
+            while len(recent) > 1 and sample.at_ns - recent[1].at_ns > INTERVAL_S * 1e9:
+                recent.popleft()
+            is_at_risk = sum(lsn >= recent[0].flushed for lsn in sample.received) < server.standbys_max
+            await asyncio.sleep(_AT_RISK_INTERVAL_S if is_at_risk else INTERVAL_S)
+
+    def copy_wal(self, *, is_last: bool = False) -> None:
+        """Copy what the primaries have written since the last call. Raises OSError."""
+        for node, server in self._servers.items():
+            while server.pending:
+                sample = server.pending.popleft()
+                server.term = self._term_of(node, sample)
+                server.term.samples.append(sample)
+                server.term.is_complete = False
+            if (term := server.term) is None:
+                continue
+            last = term.samples[-1]
+            term.wal.extend(last.flushed)
+            if is_last or now_ns() - last.at_ns > _SILENT_NS:
+                self._copy_rest(term)
+                if server.standby_ns > last.at_ns:
+                    server.term = None
+
+    def _term_of(self, node: str, sample: Sample) -> Term:
+        server, source = self._servers[node], self.directories[node]
+        term, start = server.term, sample.flushed
+        if term is not None and term.wal.timeline == sample.timeline:
+            if term.samples[-1].connection == sample.connection:
+                return term
+            # A server that lost unsynced WAL writes over the same positions.
+            start = term.wal.shared_until(partial(source.read, sample.timeline), 0, skip_missing=True)
+            if start == term.wal.end and sample.flushed >= term.samples[-1].flushed:
+                return term
+        elif self.terms:
+            if term is not None:
+                self._copy_rest(term)
+            is_new = sample.timeline > self.terms[0].wal.timeline
+            start = (source.fork(sample.timeline) if is_new else 0) or server.replayed or start
+        wal = WalCopy(source, sample.timeline, min(start, sample.flushed), self._folder)
+        self.terms.append(Term(node, wal, server.commit_settings))
+        return self.terms[-1]
+
+    def _copy_rest(self, term: Term) -> None:
+        """Read on in the files of a server that does not answer, and note how much of that its standbys have."""
+        wal, last = term.wal, term.samples[-1]
+        term.is_complete |= wal.extend_to_last_record()
+        standbys = {node.address: self.directories.get(node.name) for node in self._cluster.spec.nodes}
+        for address in last.sync_standbys:
+            if (standby := standbys.get(address)) is None:
+                term.replicated = wal.end
+                continue
+            start = max(term.replicated, min(last.received, default=0))
+            shared = wal.shared_until(partial(standby.read, wal.timeline), start, skip_missing=False)
+            term.replicated = max(term.replicated, shared)

@@ -1,0 +1,276 @@
+"""One run of a user's program: its set-up, its start, and what is known about it at the end."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import shutil
+import signal
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from outlast._secrets import redacted_log
+from outlast.clock import now_ns
+from outlast.clusters.wholeness import wait_until_whole
+from outlast.history._programs import OUTPUT_FILE, ProgramRecord
+from outlast.history.history import History
+from outlast.history.op import Ops, Outcome
+from outlast.history.reading import read_recent, recordings
+from outlast.history.wording import joined
+from outlast.hosts.base import Program
+from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.postgres._application import environment, sql_checks, worker
+from outlast.plugins.postgres._application.recorded import attempts, with_commits
+from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres._application.tables import Tables
+from outlast.plugins.postgres._application.watch import CommitWatch, Measured
+from outlast.plugins.postgres.builds._clients import client_bin_dir
+from outlast.plugins.postgres.clients.own_program import ENDED
+from outlast.run._stored_configuration import known_secrets
+from outlast.run.node_logs import end_of
+from outlast.systems.safety import ConfinesLoad
+from outlast.units import NS_PER_S
+from outlast.workloads._programs import ProgramNotStartedError
+from outlast.workloads.base import LoadContext
+from outlast.workloads.config import WORKER_ENV, WorkerConfig
+
+_SETUP_TIMEOUT_S: Final = 1800.0
+_CATCH_UP_S: Final = 120.0
+_POLL_S: Final = 0.1
+_QUOTED_LINES: Final = 12
+_STEADY_INTERVALS: Final = 4
+_STEADY_NS: Final = 5 * NS_PER_S
+"""A table that is written in so many intervals this soon after the start is waited for after a fault."""
+
+
+class ProgramSession:
+    """See ``outlast.workloads._programs.ProgramRun``."""
+
+    def __init__(
+        self, context: LoadContext, config: WorkerConfig, settings: Settings, tables: Tables
+    ) -> None:
+        self._cluster, self._host, _, self._folder = context
+        self._config = config
+        self._settings = settings
+        self._log = self._host.folder / f"log/{config.name}.log"
+        self._started_ns = 0
+        self._secrets = known_secrets(self._cluster)
+        # On an attached cluster, the WAL is out of reach and holds other applications' commits too.
+        is_lab = not isinstance(self._cluster, ConfinesLoad)
+        self._watch = CommitWatch(self._cluster, config, tables, self._point_at) if is_lab else None
+        self._variables = environment.program_environment(config, settings, is_lab=is_lab)
+        self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
+        application = worker.Application(
+            env=self._variables,
+            setup=[list(argv) for argv in settings.setup],
+            processes={name: list(argv) for name, argv in settings.processes.items()},
+            wait_for_port=settings.wait_for_port,
+            restart=settings.restart,
+            is_lab=is_lab,
+        )
+        self.env = {**WORKER_ENV, worker.VARIABLE: json.dumps(application)}
+
+    def _link_client_programs(self) -> Path:
+        links = self._host.folder / f"{self._config.name}-bin"
+        shutil.rmtree(links, ignore_errors=True)
+        links.mkdir()
+        if directory := client_bin_dir(self._cluster):
+            for name in environment.CLIENT_PROGRAMS:
+                (links / name).symlink_to(directory / name)
+        return links
+
+    def _point_at(self, primary: str) -> None:
+        variables = environment.connection_variables(self._config, is_lab=True)
+        path = self._host.folder / worker.HOSTS_FILE
+        path.touch()
+        with path.open("r+") as file:  # in place, because it is mounted
+            file.write(environment.hosts_file(variables, self._cluster.lab.hosts[primary].address))
+            file.truncate()
+
+    async def start(self) -> None:
+        """Run the set-up commands, and begin to watch the servers."""
+        self._log.unlink(missing_ok=True)
+        primary = (await self._cluster.view()).primary or self._cluster.spec.nodes[0].name
+        if self._watch:
+            self._point_at(primary)
+        if self._settings.setup:
+            await self._set_up()
+        await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
+        if self._watch:
+            await self._watch.start()
+
+    async def _set_up(self) -> None:
+        path = self._host.folder / f"{self._config.name}.json"
+        self._config.write(path)
+        argv = [sys.executable, "-m", worker.__name__, str(path), "--setup"]
+        process = await self._host.spawn(Program("load:setup", argv, f"log/{self._log.name}", self.env))
+        code = None
+        try:
+            code = await process.wait(_SETUP_TIMEOUT_S)
+        except TimeoutError:
+            raise self._not_started(f"the set-up did not finish within {_SETUP_TIMEOUT_S:g} s") from None
+        finally:
+            if code is None:
+                await self._host.signal(signal.SIGKILL, pids=[process.pid], tree=True)
+        if code:
+            raise self._not_started(f"the set-up failed with exit code {code}")
+        await wait_until_whole(self._cluster, _CATCH_UP_S, frozenset())
+
+    async def wait_until_working(self, *, has_faults: bool) -> None:
+        """Wait for an acknowledged operation, or for commits at two moments: a single one may be part of start-up."""
+        timeout_s, watch = self._settings.start_timeout, self._watch
+        deadline = scaled_deadline_ns(timeout_s)
+        while True:
+            ops = self._recent_ops()
+            moments = {at_ns for times in self._work_ns() for at_ns in times[:2]}
+            ends = np.flatnonzero(ops.f_is(ENDED)).tolist()
+            failure = next(filter(None, map(ops.error_text, ends)), None)
+            has_ended = len(ends) > len(self._settings.processes)
+            is_connected = watch is None or watch.sampler.has_seen_session
+            if len(moments) > 1 or self._reported_ns(ops) or (not has_faults and (is_connected or ends)):
+                self._started_ns = now_ns()
+                return
+            if failure or has_ended:
+                how = f" ({failure.partition(': ')[0]})" if failure else ""
+                raise self._not_started(f"your program exited before any fault was injected{how}")
+            if now_ns() > deadline:
+                what = (
+                    "stopped after its first commit, and made no other"
+                    if moments
+                    else "connected, but committed no change to a logged table"
+                )
+                what = what if moments or is_connected else "was not seen to connect or commit"
+                raise self._not_started(
+                    f"your program {what if watch else 'reported no operation'} within {scaled(timeout_s):.0f} s "
+                    f"(workload.{self._config.workload}.start_timeout)"
+                )
+            await asyncio.sleep(_POLL_S)
+
+    def last_ack_ns(self) -> int:
+        """Return when all parts of the program were last seen working. One that has exited is not waited for."""
+        ops, tables = self._recent_ops(), self._work_ns()
+        if ops.f_is(ENDED).sum() > len(self._settings.processes):
+            return now_ns()
+        steady = [
+            times[-1]
+            for times in tables
+            if sum(0 < at_ns - self._started_ns < _STEADY_NS for at_ns in times[:1000]) >= _STEADY_INTERVALS
+        ]
+        committed_ns = min(steady, default=max((times[-1] for times in tables), default=0))
+        reported_ns = self._reported_ns(ops)
+        if steady and attempts(ops, self._config).any():
+            return min(committed_ns, reported_ns)
+        return committed_ns if steady else max(committed_ns, reported_ns)
+
+    def _work_ns(self) -> list[list[int]]:
+        return [times for times in list(self._watch.work_ns.values()) if times] if self._watch else []
+
+    def _recent_ops(self) -> Ops:
+        own = re.compile(rf"{self._config.name}(-\d+)?")
+        return read_recent(
+            (path for path in recordings(Path(self._config.ops_folder)) if own.fullmatch(path.name)), 0
+        )
+
+    def _reported_ns(self, ops: Ops) -> int:
+        reported = attempts(ops, self._config)
+        reported = reported if reported.any() else ops.f_is(self._config.workload)
+        return int(ops.complete_ns[reported & ops.outcome_is(Outcome.OK)].max(initial=0))
+
+    def _not_started(self, what: str) -> ProgramNotStartedError:
+        lines = self._last_lines()
+        quoted = "".join(f"\n{line}" for line in lines)
+        return ProgramNotStartedError(
+            f"{what}. Its output ends with:{quoted}" if lines else f"{what}, and printed nothing"
+        )
+
+    def _last_lines(self) -> list[str]:
+        text = end_of(self._log).decode(errors="replace") if self._log.exists() else ""
+        lines = [line for line in text.splitlines() if line.strip()][-_QUOTED_LINES:]
+        return [redacted_log(line, self._secrets)[:300] for line in lines]
+
+    def _output(self) -> Iterator[str]:
+        if self._log.exists():
+            with self._log.open(errors="replace", encoding="utf-8") as file:
+                while lines := file.readlines(1 << 20):
+                    yield "".join(lines)
+
+    async def stop(self) -> None:
+        """Stop watching the servers, and store the program's output."""
+        if self._watch:
+            await self._watch.stop()
+        await asyncio.to_thread(self._store_output)
+
+    def _store_output(self) -> None:
+        (self._folder / OUTPUT_FILE).touch(0o600)
+        with (self._folder / OUTPUT_FILE).open("a", encoding="utf-8") as file:
+            file.writelines(redacted_log(text, self._secrets) for text in self._output())
+
+    def close(self) -> None:
+        """Delete the copies of the WAL."""
+        if self._watch:
+            self._watch.close()
+
+    async def completed(self, history: History) -> History:
+        """Return the history with the program's commits, and with the results of the drill's own queries."""
+        watch, settings = self._watch, self._settings
+        measured = await watch.measure(history) if watch else Measured([], 0, [])
+        record = ProgramRecord(
+            self._config.workload,
+            is_measured=watch is not None,
+            has_connected=watch is None or watch.sampler.has_seen_session,
+            unchecked=tuple(self._unchecked()),
+            connection=self._connection(),
+            last_lines=tuple(self._last_lines()),
+        )
+        if history.final is not None:
+            cluster, node = self._cluster, history.final.primary
+            invariants = [
+                await sql_checks.check_invariant(cluster, node, *one) for one in settings.invariants.items()
+            ]
+            record = replace(record, invariants=tuple(invariants))
+            if settings.stored_ids:
+                ids = await sql_checks.compare_ids(
+                    cluster, node, settings.stored_ids, self._acked_ids(history.ops)
+                )
+                record = replace(record, ids=ids)
+        return await asyncio.to_thread(with_commits, history, self._config, record, measured)
+
+    def _acked_ids(self, ops: Ops) -> Sequence[str]:
+        if pattern := self._settings.acked_ids:
+            ids = [one for text in self._output() for one in re.findall(pattern, text, re.MULTILINE)]
+        else:
+            ids = ops.value[attempts(ops, self._config) & ops.outcome_is(Outcome.OK)].tolist()
+        return list(dict.fromkeys(map(str, ids)))
+
+    def _unchecked(self) -> Iterator[str]:
+        if self._watch is None:
+            yield (
+                "the program's writes that stored_ids does not return"
+                if self._settings.stored_ids
+                else "the program's writes"
+            )
+            return
+        for kind, names in (
+            ("unlogged", self._watch.tables.unlogged),
+            ("foreign", self._watch.tables.foreign),
+        ):
+            if names:
+                yield f"the program's writes to the {kind} table{'s' * (len(names) > 1)} {joined(sorted(names))}"
+        if any(term.commit_settings & {"off", "false", "no", "0"} for term in self._watch.sampler.terms):
+            yield "commits that synchronous_commit=off kept out of the WAL"
+
+    def _connection(self) -> str:
+        """Return what Outlast added to the program's own connection handling."""
+        timeouts = re.findall(
+            r"\b(?:connect_timeout|tcp_user_timeout|keepalives_\w+)=[1-9]\d*", self._config.dsn
+        )
+        parts = [f"Outlast set {joined(timeouts)}" if timeouts else "Outlast set no timeouts"]
+        if self._watch and "," in self._variables["PGHOST"] and self._settings.argv:
+            parts.append("a driver that takes only one host gets a name that follows the primary at once")
+        return "; ".join(parts)

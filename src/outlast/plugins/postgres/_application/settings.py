@@ -1,0 +1,164 @@
+"""The settings of the workloads that run a user's program."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from outlast.errors import ConfigError
+from outlast.workloads.parameters import Parameter, parse_all
+
+Command = tuple[str, ...]
+
+
+class _Commands(Parameter):
+    """One command, or a list of commands."""
+
+    @property
+    def expected(self) -> str:
+        return "a command, or a list of commands"
+
+    def _accepted(self, value: Any) -> list[Command] | None:
+        is_list = isinstance(value, list | tuple) and value
+        # [python, manage.py, migrate] is one command, and [make schema, make seed] are two.
+        is_many = is_list and (not all(isinstance(one, str) for one in value) or " " in value[0])
+        commands = [_command(one) for one in (value if is_many else [value])]
+        return commands if all(commands) else None
+
+
+class _Named(Parameter):
+    """A mapping of names to text."""
+
+    @property
+    def expected(self) -> str:
+        return "a mapping of names to text"
+
+    def _accepted(self, value: Any) -> dict[str, Any] | None:
+        if not isinstance(value, Mapping) or not all(re.fullmatch(r"[^=\0]+", name) for name in value):
+            return None
+        entries = {name: self._entry(one) for name, one in value.items()}
+        return None if None in entries.values() else entries
+
+    def _entry(self, value: object) -> object:
+        if isinstance(value, int | float):
+            return str(value).lower()
+        return value if isinstance(value, str) and "\0" not in value else None
+
+
+class _NamedCommands(_Named):
+    @property
+    def expected(self) -> str:
+        return "a mapping of names to commands"
+
+    def _entry(self, value: object) -> object:
+        return _command(value) or None
+
+
+def _command(value: object) -> Command:
+    """Return the arguments of a list or of a line for the shell, or () for anything else."""
+    if isinstance(value, str) and value.strip():
+        value = ["sh", "-c", value]
+    is_valid = isinstance(value, list | tuple) and all(
+        isinstance(one, str) and "\0" not in one for one in value
+    )
+    return tuple(value) if is_valid else ()  # type: ignore[arg-type]
+
+
+SHARED: Final = (
+    _Commands(
+        "setup", "string", None, "runs to completion before the program, for example to migrate the schema"
+    ),
+    Parameter(
+        "start_timeout",
+        "duration",
+        None,
+        "how long to wait for the program's first commits; 60s if not set",
+        minimum=1,
+    ),
+    Parameter(
+        "stored_ids", "string", None, "a query that returns the stored IDs, to find lost and duplicated ones"
+    ),
+    _Named("invariants", "string", None, "queries that must each return true at the end"),
+)
+COMMAND: Final = (
+    Parameter("argv", "list", None, "the program to run, followed by its arguments"),
+    _NamedCommands(
+        "processes", "string", None, "programs that run beside it, such as a web server and a worker"
+    ),
+    Parameter(
+        "wait_for_port",
+        "int",
+        None,
+        "start argv once this local port accepts connections",
+        minimum=1,
+        maximum=65535,
+    ),
+    Parameter("restart", "bool", None, "start a process again when it exits, as a supervisor would"),
+    _Named("env", "string", None, "environment variables; $NAME stands for another one, such as $PGHOST"),
+    *SHARED,
+    Parameter(
+        "acked_ids",
+        "string",
+        None,
+        "a regular expression whose group finds each acknowledged ID in the output",
+    ),
+)
+PGBENCH: Final = (
+    Parameter(
+        "scripts",
+        "list",
+        None,
+        "your script files, each as FILE or FILE@WEIGHT; the TPC-B-like script if not set",
+    ),
+    _Named("define", "string", None, "variables for the scripts"),
+    Parameter(
+        "protocol", "string", None, "pgbench's query protocol", choices=("simple", "extended", "prepared")
+    ),
+    *SHARED,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The values of the parameters above."""
+
+    argv: Sequence[str] = ()
+    processes: Mapping[str, Command] = field(default_factory=dict)
+    wait_for_port: int = 0
+    restart: bool = False
+    env: Mapping[str, str] = field(default_factory=dict)
+    setup: Sequence[Command] = ()
+    start_timeout: float = 60.0
+    stored_ids: str = ""
+    acked_ids: str = ""
+    invariants: Mapping[str, str] = field(default_factory=dict)
+    scripts: Sequence[str] = ()
+    define: Mapping[str, str] = field(default_factory=dict)
+    protocol: str = "simple"
+
+    @classmethod
+    def read(cls, workload: str, parameters: Sequence[Parameter], given: Mapping[str, object]) -> Settings:
+        """Return a drill's settings. Raises ConfigError."""
+        settings = cls(**parse_all(workload, parameters, given))
+        for name, query in settings.queries.items():
+            if not query.strip():
+                raise ConfigError("must be a query", key=f"workload.{workload}.{name}")
+        if "acked_ids" in given:
+            key, hint = f"workload.{workload}.acked_ids", r"for example: 'placed order (\d+)'"
+            try:
+                groups = re.compile(settings.acked_ids).groups
+            except re.error as error:
+                raise ConfigError(f"is not a regular expression: {error}", key=key, hint=hint) from None
+            if groups != 1:
+                raise ConfigError("must have exactly one group, which matches the ID", key=key, hint=hint)
+            if not settings.stored_ids:
+                raise ConfigError("requires stored_ids, the query to compare these IDs with", key=key)
+        return settings
+
+    @property
+    def queries(self) -> dict[str, str]:
+        """The user's queries by their keys."""
+        ids = {"stored_ids": self.stored_ids} if self.stored_ids else {}
+        return ids | {f"invariants.{name}": query for name, query in self.invariants.items()}

@@ -1,0 +1,83 @@
+"""Runs a drill's own queries, as the application's user and in read-only transactions."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+from typing import Final
+
+import psycopg
+
+from outlast.errors import ConfigError
+from outlast.history._programs import IdComparison, Invariant
+from outlast.history.wording import plural
+from outlast.pace import scaled
+from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.views import within
+from outlast.systems.base import Cluster, HasServers
+
+_TIMEOUT_S: Final = 60.0
+_EXAMPLES_MAX: Final = 5
+
+
+async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -> list[str | None]:
+    """Return the one column of a query as text. Raises psycopg.Error and OSError."""
+    assert isinstance(cluster, HasServers)
+    spec, timeout_s = cluster.spec, scaled(_TIMEOUT_S)
+    connection = await cluster.connect(node, database=spec.database, user=spec.user, timeout_s=timeout_s)
+    try:
+        await within(connection, connection.execute("BEGIN READ ONLY"), timeout_s)
+        wrapped = f"SELECT first::text, q.* FROM ({query.strip().rstrip(';')}\n) q(first) LIMIT {limit}"
+        # Binary results need the extended protocol, which refuses a second statement.
+        cursor = await within(connection, connection.execute(wrapped.encode(), binary=True), timeout_s)
+        if (columns := len(cursor.description or ()) - 1) != 1:
+            raise psycopg.errors.SyntaxError(f"it must return one column, not {columns}")
+        return [row[0] for row in await cursor.fetchall()]
+    finally:
+        await connection.close()
+
+
+def _reason(error: Exception) -> str:
+    return (isinstance(error, psycopg.Error) and error.diag.message_primary) or one_line(error)
+
+
+async def check_queries(cluster: Cluster, node: str, workload: str, settings: Settings) -> None:
+    """Raise ConfigError for a query that is malformed. The program may yet create the tables that it reads."""
+    for key, query in settings.queries.items():
+        try:
+            await _column(cluster, node, query, "0")
+        except (psycopg.errors.SyntaxError, psycopg.errors.FeatureNotSupported) as error:
+            raise ConfigError(
+                f"invalid query: {_reason(error)}",
+                key=f"workload.{workload}.{key}",
+                hint="write one SELECT statement that returns one column",
+            ) from None
+        except (psycopg.Error, OSError):
+            continue
+
+
+async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection[str]) -> IdComparison:
+    """Compare the stored IDs with those that the program reported as acknowledged."""
+    try:
+        stored = Counter(one for one in await _column(cluster, node, query) if one is not None)
+    except (psycopg.Error, OSError) as error:
+        return IdComparison(error=_reason(error))
+    missing = [one for one in acked if one not in stored]
+    repeated = [one for one, count in stored.items() if count > 1]
+    examples = tuple(missing[:_EXAMPLES_MAX]), tuple(repeated[:_EXAMPLES_MAX])
+    return IdComparison(len(stored), len(acked), len(missing), len(repeated), *examples)
+
+
+async def check_invariant(cluster: Cluster, node: str, name: str, query: str) -> Invariant:
+    """Return whether a query returns true, in each of its rows."""
+    try:
+        values = await _column(cluster, node, query)
+    except (psycopg.Error, OSError) as error:
+        return Invariant(name, None, _reason(error))
+    if not values or set(values) - {"true", "false", None}:
+        return Invariant(name, None, "it must return true or false" if values else "it returned no rows")
+    if wrong := [value or "NULL" for value in values if value != "true"]:
+        rows = f" for {len(wrong):,} of {plural(len(values), 'row')}" if len(values) > 1 else ""
+        return Invariant(name, False, f"it returned {wrong[0]}{rows}")
+    return Invariant(name, True)

@@ -1,0 +1,110 @@
+"""Names the tables in a WAL record, and tells the program's commits from everyone else's by them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+from outlast.pace import scaled
+from outlast.plugins.postgres._application.wal import Relation
+from outlast.plugins.postgres.servers.views import fetch_within
+from outlast.systems.base import HasServers
+
+_TIMEOUT_S: Final = 5.0
+_DATABASES: Final = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"
+# TOAST tables and partitions are named after the table that the program knows.
+_TABLES: Final = """
+SELECT pg_relation_filenode(c.oid)::int8, n.nspname, t.relname, c.relkind = 'f', c.relpersistence = 'u'
+FROM pg_class c
+LEFT JOIN pg_class owner ON owner.reltoastrelid = c.oid
+JOIN pg_class t ON t.oid = coalesce(pg_partition_root(coalesce(owner.oid, c.oid)), owner.oid, c.oid)
+JOIN pg_namespace n ON n.oid = t.relnamespace
+WHERE c.relkind IN ('r', 't', 'm', 'f')
+"""
+_BACKGROUND: Final = re.compile(r"(repmgr|pgautofailover|cron)\..*|pg_catalog\.pg_statistic(_ext_data)?")
+_CATALOG: Final = re.compile(r"pg_catalog\.(?!pg_largeobject).*")
+_MIGRATIONS: Final = re.compile(
+    r"migration|alembic_version|flyway_schema|databasechangelog|goose_db_version|sequelizemeta|ar_internal_metadata"
+    r"|django_content_type|auth_permission",
+    re.IGNORECASE,
+)
+_PROBE_TABLE: Final = "outlast_connections"
+
+
+class Author(Enum):
+    """Who made a commit."""
+
+    PROGRAM = auto()
+    SCHEMA = auto()
+    """Anyone: it changed only system catalogs, as DDL and TRUNCATE do."""
+    PROBE = auto()
+    OTHER = auto()
+    """Another workload, the manager or autovacuum."""
+
+
+class Written(NamedTuple):
+    """What a commit wrote."""
+
+    author: Author
+    tables: tuple[str, ...] = ()
+
+    @property
+    def is_work(self) -> bool:
+        """Whether it is the program's, and not a migration tool's bookkeeping."""
+        return self.author is Author.PROGRAM and not any(map(_MIGRATIONS.search, self.tables))
+
+
+class Tables:
+    """Every table that was seen during a run, also if it was dropped or lost later.
+
+    Args:
+        database: The application's. Tables of other databases are named with theirs.
+        others: The tables of the drill's other workloads.
+        only: The program's tables, if they are known.
+    """
+
+    def __init__(self, database: str, others: Collection[str], only: Collection[str] = ()) -> None:
+        self._database = database
+        self._others = others
+        self._only = only
+        self._names: dict[Relation, str] = {}
+        self.unlogged: set[str] = set()
+        self.foreign: set[str] = set()
+
+    def unknown(self, relations: frozenset[Relation]) -> set[Relation]:
+        """Return those that have no name yet."""
+        return {one for one in relations if one[0] and one not in self._names}
+
+    async def refresh(self, cluster: HasServers, node: str) -> None:
+        """Read the names from a server. Raises psycopg.Error and OSError."""
+        timeout_s = scaled(_TIMEOUT_S)
+        async with await cluster.connect(node, timeout_s=timeout_s) as connection:
+            databases = await fetch_within(connection, _DATABASES, timeout_s)
+        for oid, database in databases:
+            async with await cluster.connect(node, database=database, timeout_s=timeout_s) as connection:
+                rows = await fetch_within(connection, _TABLES, timeout_s)
+            for file, schema, table, is_foreign, is_unlogged in rows:
+                name = table if schema == "public" else f"{schema}.{table}"
+                if database != self._database and not _BACKGROUND.fullmatch(name):
+                    name += f" (database {database})"
+                self._names[oid, file] = name
+                if (is_foreign or is_unlogged) and self._is_programs(name):
+                    (self.foreign if is_foreign else self.unlogged).add(name)
+
+    def written(self, relations: frozenset[Relation]) -> Written:
+        """Return who wrote to these relations, and the program's tables among them."""
+        names = {self._names.get(one, "a table that no longer exists") for one in relations if one[0]}
+        if _PROBE_TABLE in names:
+            return Written(Author.PROBE)
+        if tables := sorted(filter(self._is_programs, names)):
+            return Written(Author.PROGRAM, tuple(tables))
+        if all(map(_CATALOG.fullmatch, names)) and not all(map(_BACKGROUND.fullmatch, names)):
+            return Written(Author.SCHEMA, ("the system catalogs",))
+        return Written(Author.OTHER)
+
+    def _is_programs(self, name: str) -> bool:
+        if self._only:
+            return name in self._only
+        return not (name in self._others or _BACKGROUND.fullmatch(name) or _CATALOG.fullmatch(name))

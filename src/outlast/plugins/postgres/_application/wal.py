@@ -1,0 +1,133 @@
+"""Reads commits, and the tables that they wrote, from PostgreSQL's WAL.
+
+pg_waldump cannot follow a server that is running, and its text differs between versions, so this decodes the few
+headers that are needed. Sources: PostgreSQL's xlog_internal.h, xlogrecord.h, heapam_xlog.h and xact.h.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Iterator
+from typing import Final, NamedTuple
+
+PAGE_BYTES: Final = 8192
+
+Relation = tuple[int, int]
+"""The OID of a database (0 for shared catalogs), and a file number in it."""
+
+_PAGE: Final = struct.Struct("=HHIQI")
+_RECORD: Final = struct.Struct("=II8xBB6x")
+_U32: Final = struct.Struct("=I")
+_RELATION: Final = struct.Struct("=4xII")
+_CONTINUES, _LONG_HEADER = 1, 2
+_MAGIC_15, _MAGIC_18 = 0xD110, 0xD117
+_XACT, _HEAP2, _HEAP = 1, 9, 10
+_ROW_CHANGES: Final = frozenset({(_HEAP, 0x00), (_HEAP, 0x10), (_HEAP, 0x20), (_HEAP, 0x40), (_HEAP2, 0x50)})
+"""INSERT, DELETE, UPDATE, HOT_UPDATE and MULTI_INSERT. Row locks and vacuum change no data."""
+_COMMIT, _COMMIT_PREPARED = 0x00, 0x30
+_HEADER_BYTES: Final = {252: 5, 253: 3, 254: 5, 255: 2}
+"""By ID: the top-level transaction, the replication origin, and the long and the short length of the main data."""
+_EPOCH_2000_US: Final = 946_684_800_000_000
+
+
+class Commit(NamedTuple):
+    """A commit record. lsn: where it ends. clock_ns: the server's wall clock. xids: its own, then its subtransactions'."""
+
+    lsn: int
+    clock_ns: int
+    xids: tuple[int, ...]
+    relations: frozenset[Relation]
+
+
+def is_page(page: bytes, lsn: int) -> bool:
+    """Return whether these bytes begin the page at lsn. A recycled file still holds pages of an earlier position."""
+    return len(page) >= _PAGE.size and _PAGE.unpack_from(page)[3] == lsn
+
+
+class Decoder:
+    """Decodes one server's WAL, and remembers what open transactions wrote.
+
+    Args:
+        read: Returns the page at an LSN, which may be cut short.
+    """
+
+    def __init__(self, read: Callable[[int], bytes]) -> None:
+        self._read = read
+        self._magic = 0
+        self._written: dict[int, set[Relation]] = {}
+        self.lsn = 0
+        """Where the last record that was read ends."""
+
+    def records(self, start: int, end: int) -> Iterator[bytes]:
+        """Yield the complete records that end after start and by end. Start need not be where a record begins."""
+        partial: bytes | None = None
+        for base in range(start - start % PAGE_BYTES, end, PAGE_BYTES):
+            page = self._read(base)[: end - base]
+            if not is_page(page, base):  # the rest of a file after pg_switch_wal()
+                partial = None
+                continue
+            self._magic, flags, _, _, remaining = _PAGE.unpack_from(page)
+            at = 40 if flags & _LONG_HEADER else 24
+            if not flags & _CONTINUES:
+                partial, remaining = None, 0
+            elif partial is not None:
+                partial += page[at : at + remaining]
+            at += remaining + 7 & ~7
+            if partial is not None and at <= len(page):
+                self.lsn = base + at
+                yield partial
+                partial = None
+            while at + _U32.size <= len(page) and (size := _U32.unpack_from(page, at)[0]) >= _RECORD.size:
+                record = page[at : at + size]
+                at += size + 7 & ~7
+                if len(record) < size:
+                    partial = record
+                elif base + at > start:
+                    self.lsn = base + at
+                    yield record
+
+    def commits(self, start: int, end: int) -> Iterator[Commit]:
+        """Yield the commits between two positions."""
+        for record in self.records(start, end):
+            _, xid, info, manager = _RECORD.unpack_from(record)
+            if (manager, info & 0x70) in _ROW_CHANGES:
+                self._written.setdefault(xid, set()).add(self._first_relation(record))
+            elif manager == _XACT and info & 0x70 in (_COMMIT, _COMMIT_PREPARED):
+                yield self._commit(record, xid, has_details=bool(info & 0x80))
+
+    def _first_relation(self, record: bytes) -> Relation:
+        at = _RECORD.size + 4
+        if (
+            record[_RECORD.size + 1] & 0x10
+        ):  # a page image, whose header is longer if it has a compressed hole
+            image = record[at + 4]
+            is_compressed = image & (0x1C if self._magic >= _MAGIC_15 else 0x02)
+            at += 7 if image & 1 and is_compressed else 5
+        return _RELATION.unpack_from(record, at)
+
+    def _commit(self, record: bytes, xid: int, *, has_details: bool) -> Commit:
+        at, header = _RECORD.size, 0
+        while header < 254:
+            header = record[at]
+            at += _HEADER_BYTES[header]
+        (clock_us,) = struct.unpack_from("=q", record, at)
+        details = _U32.unpack_from(record, at + 8)[0] if has_details else 0
+        at += 20 if details & 0x01 else 12
+        children = ()
+        if details & 0x02:
+            children = struct.unpack_from(f"={_U32.unpack_from(record, at)[0]}I", record, at + 4)
+        if (
+            details & 0x10
+        ):  # a prepared transaction's ID follows subtransactions, files, statistics and invalidations
+            for flag, size in (
+                (0x02, 4),
+                (0x04, 12),
+                (0x100, 16 if self._magic >= _MAGIC_18 else 12),
+                (0x08, 16),
+            ):
+                if details & flag:
+                    at += 4 + size * _U32.unpack_from(record, at)[0]
+            (xid,) = _U32.unpack_from(record, at)
+        xids = (xid, *children)
+        relations = frozenset[Relation]().union(*[self._written.pop(one, ()) for one in xids])
+        return Commit(self.lsn, (clock_us + _EPOCH_2000_US) * 1000, xids, relations)

@@ -1,0 +1,198 @@
+"""Follows a program's commits on the servers: roughly while it runs, and completely afterwards."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from functools import cache
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import psycopg
+
+from outlast.clock import now_ns
+from outlast.errors import ClusterError, HarnessError
+from outlast.history._programs import commit_function
+from outlast.history.history import History
+from outlast.history.op import Outcome
+from outlast.history.recorder import Recorder
+from outlast.plugins.postgres._application.commits import TermCommits, Transaction, surviving_end
+from outlast.plugins.postgres._application.sampling import INTERVAL_S, Sampler, Term
+from outlast.plugins.postgres._application.tables import Tables
+from outlast.plugins.postgres._application.wal import Decoder, Relation
+from outlast.systems.base import Cluster, HasServers
+from outlast.systems.wait import wait_for
+from outlast.workloads.config import WorkerConfig
+
+_START_TIMEOUT_S: Final = 20.0
+_LIVE_COMMITS_MAX: Final = 10
+"""For each interval. Decoding more while the program runs would take its CPU time."""
+_REFRESH_S: Final = 0.25
+_STOP_NS: Final = 1_000_000_000
+
+
+class Measured(NamedTuple):
+    """All commits. unrecorded: see ``TermCommits``. gaps: why some may be missing."""
+
+    transactions: list[Transaction]
+    unrecorded: int
+    gaps: list[str]
+
+
+class CommitWatch:
+    """Samples the servers between ``start`` and ``stop``.
+
+    Args:
+        config: The program's worker. Its last process number is used for the commits.
+        on_primary: Is called with each node that becomes the newest primary.
+    """
+
+    def __init__(
+        self, cluster: Cluster, config: WorkerConfig, tables: Tables, on_primary: Callable[[str], None]
+    ) -> None:
+        assert isinstance(cluster, HasServers)
+        self._cluster = cluster
+        self._config = config
+        self._on_primary = on_primary
+        self._tasks: list[asyncio.Task[None]] = []
+        self._copying: asyncio.Task[None] | None = None
+        self._stopped = threading.Event()
+        self._stopped_ns = 0
+        self._unnamed: dict[Relation, str] = {}
+        self._looked_up: set[Relation] = set()
+        self.tables = tables
+        self.sampler = Sampler(cluster, Path(config.ops_folder).parent)
+        self.work_ns: defaultdict[str, list[int]] = defaultdict(list)
+        """By table, the intervals in which the program was seen to commit."""
+
+    async def start(self) -> None:
+        """Return once the primary's WAL is being copied. Raises HarnessError."""
+        self._tasks = [
+            asyncio.create_task(self.sampler.sample(node.name)) for node in self._cluster.spec.nodes
+        ]
+        self._tasks.append(asyncio.create_task(self._name_new_tables()))
+        self._copying = asyncio.create_task(asyncio.to_thread(self._copy))
+
+        async def trouble() -> str:
+            if not self.sampler.terms:
+                return self.sampler.last_error or "no primary"
+            term = self.sampler.terms[0]
+            if not term.wal.source.read(term.wal.timeline, term.wal.start - 1):
+                return f"cannot read {term.wal.source.path}"
+            return await self._refresh(term.node)
+
+        try:
+            await wait_for(trouble, _START_TIMEOUT_S, "access to the primary's WAL")
+        except ClusterError as error:
+            raise HarnessError(error.message) from None
+
+    async def stop(self) -> None:
+        """Stop sampling."""
+        await asyncio.sleep(2 * INTERVAL_S)  # a sample after the last commit
+        self._stopped_ns = now_ns()
+        for task in self._tasks:
+            task.cancel()
+        self._stopped.set()
+        if self._copying:
+            await asyncio.wait([*self._tasks, self._copying], timeout=_START_TIMEOUT_S)
+
+    def close(self) -> None:
+        """Delete the copies of the WAL."""
+        self._stopped.set()
+        for term in self.sampler.terms:
+            term.wal.close()
+
+    async def measure(self, history: History) -> Measured:
+        """Decode all that was copied. Without a final read, every commit counts as having survived."""
+        gaps = list(self._gaps(history))
+        if history.final is not None and (trouble := await self._refresh(history.final.primary)):
+            gaps.append(f"the names of the tables could not be read ({trouble})")
+        return await asyncio.to_thread(self._decode, history, gaps)
+
+    def _gaps(self, history: History) -> Iterator[str]:
+        for task in filter(None, (*self._tasks, self._copying)):
+            if not task.cancelled() and (error := task.exception() if task.done() else "timed out"):
+                yield f"Outlast could not follow the WAL ({error})"
+        watched = {(term.node, term.wal.timeline) for term in self.sampler.terms}
+        for seen in history.observations:
+            is_primary = (seen.source, seen.role) == ("node", "primary") and seen.at_ns < history.end_ns
+            if is_primary and (seen.node, seen.timeline) not in watched:
+                watched.add((seen.node, seen.timeline))
+                yield f"Outlast could not sample {seen.node} while it was the primary of timeline {seen.timeline}"
+
+    def _decode(self, history: History, gaps: list[str]) -> Measured:
+        transactions: list[Transaction] = []
+        final, written, unrecorded = history.final, cache(self.tables.written), 0
+        for term in self.sampler.terms:
+            commits = TermCommits(term, written, history.faults)
+            end = term.wal.end
+            if final is not None and final.timeline_starts and final.primary in self.sampler.directories:
+                end = surviving_end(term, final, self.sampler.directories[final.primary])
+            else:
+                gaps.append("the data could not be read back after the run")
+            transactions += commits.transactions(end)
+            if commits.may_lack_commits:
+                gaps.append(
+                    f"the end of the WAL of {term.node} on timeline {term.wal.timeline} could not be read"
+                )
+            elif term.is_complete:
+                unrecorded += commits.unrecorded(self._stopped_ns - _STOP_NS)
+        return Measured(transactions, unrecorded, list(dict.fromkeys(gaps)))
+
+    async def _refresh(self, node: str) -> str:
+        try:
+            await self.tables.refresh(self._cluster, node)
+        except (psycopg.Error, OSError) as error:
+            return str(error).strip() or type(error).__name__
+        return ""
+
+    async def _name_new_tables(self) -> None:
+        """Look up tables as they appear, because a failover may discard them."""
+        while True:
+            await asyncio.sleep(_REFRESH_S)
+            if wanted := {
+                one: node for one, node in list(self._unnamed.items()) if one not in self._looked_up
+            }:
+                for node in set(wanted.values()):
+                    await self._refresh(node)
+                self._looked_up.update(wanted)
+
+    def _copy(self) -> None:
+        """Copy the WAL, and record some of the commits for the live view."""
+        config, timeline = self._config, 0
+        decoders: dict[Term, Decoder] = {}
+        function, process = commit_function(config.workload), config.first_process + config.clients
+        with Recorder(Path(config.ops_folder, function), clients=1, first_process=process) as recorder:
+            while not self._stopped.wait(INTERVAL_S):
+                self.sampler.copy_wal()
+                for term in self.sampler.terms:
+                    if term.wal.timeline > timeline:
+                        timeline = term.wal.timeline
+                        self._on_primary(term.node)
+                    decoder = decoders.setdefault(term, Decoder(term.wal.page))
+                    for xid in self._new_work(term, decoder):
+                        recorder.invoke(0, recorder.function(function), xid, now_ns())
+                        recorder.complete(
+                            0, recorder.tag(Outcome.OK, term.node, term.wal.timeline), 0, now_ns()
+                        )
+        self.sampler.copy_wal(is_last=True)
+
+    def _new_work(self, term: Term, decoder: Decoder) -> list[int]:
+        xids: list[int] = []
+        tables: set[str] = set()
+        if decoder.lsn == term.wal.end:
+            return xids
+        for commit in decoder.commits(max(decoder.lsn, term.wal.start), term.wal.end):
+            unknown = self.tables.unknown(commit.relations) - self._looked_up
+            self._unnamed |= dict.fromkeys(unknown, term.node)
+            if not unknown and (written := self.tables.written(commit.relations)).is_work:
+                xids.append(commit.xids[0])
+                tables.update(written.tables)
+                if len(xids) == _LIVE_COMMITS_MAX:
+                    decoder.lsn = term.wal.end
+                    break
+        for table in tables:
+            self.work_ns[table].append(term.wal.growth[-1][1])
+        return xids

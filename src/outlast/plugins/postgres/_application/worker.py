@@ -1,0 +1,131 @@
+"""Runs an application's processes on the clients' host.
+
+    python -m outlast.plugins.postgres._application.worker CONFIG.json [--setup]
+
+The application's environment and commands arrive in one variable, so that they are never written to a file.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+from dataclasses import replace
+from pathlib import Path
+from typing import Final, TypedDict
+
+from outlast.hosts.agent import syscalls
+from outlast.plugins.postgres.clients._connection_probe import probing_connections
+from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
+from outlast.workloads import WORKLOADS
+from outlast.workloads.config import WorkerConfig
+
+VARIABLE: Final = "OUTLAST_APPLICATION"
+HOSTS_FILE: Final = "application-hosts"
+
+
+class Application(TypedDict):
+    """What the worker runs. is_lab: whether it may change its own view of the file system."""
+
+    env: dict[str, str]
+    setup: list[list[str]]
+    processes: dict[str, list[str]]
+    wait_for_port: int
+    restart: bool
+    is_lab: bool
+
+
+def _prepare_host(config: WorkerConfig, env: dict[str, str]) -> None:
+    """Give the application its /etc/hosts, and let it write to its directory and to the user's caches."""
+    try:
+        syscalls.unshare(syscalls.CLONE_NEWNS)
+        syscalls.mount("none", "/", None, syscalls.MS_REC | syscalls.MS_PRIVATE)
+        syscalls.mount(HOSTS_FILE, "/etc/hosts", None, syscalls.MS_BIND)
+    except OSError as error:
+        print(f"outlast: no host name follows the primary in this runtime: {error}", flush=True)
+    else:
+        for folder in {config.folder, env.get("HOME", "/")} - {"/"}:
+            with contextlib.suppress(OSError):  # it is hidden, or read-only for the user too
+                syscalls.mount(folder, folder, None, syscalls.MS_BIND | syscalls.MS_REC)
+                syscalls.set_read_only(folder, False, recursive=False)
+    for name in ("HOME", "TMPDIR", "XDG_RUNTIME_DIR"):
+        if not os.access(env.get(name, ""), os.W_OK):
+            env.pop(name, None)
+
+
+def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
+    for argv in commands:
+        try:
+            if code := subprocess.call(argv, cwd=folder, env=env):
+                return code
+        except OSError as error:
+            print(f"{argv[0]}: {error.strerror}")
+            return 127
+    return 0
+
+
+def _is_listening(port: int) -> bool:
+    with contextlib.suppress(OSError), socket.create_connection(("localhost", port), POLL_S):
+        return True
+    return False
+
+
+def _run(config: WorkerConfig, application: Application, env: dict[str, str]) -> None:
+    """Run all processes until SIGTERM. The main one starts last and stops first, because it may use the others."""
+    stopped = threading.Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda *_: stopped.set())
+    workers: list[ProgramWorker] = []
+    for index, (label, argv) in enumerate([("", list(config.argv)), *application["processes"].items()]):
+        name = f"{config.name}-{index}" if index else config.name
+        first = config.first_process + index * CLIENTS
+        worker = WORKLOADS[config.workload].worker(
+            replace(config, name=name, argv=argv, first_process=first, probe_dsns=())
+        )
+        assert isinstance(worker, ProgramWorker)
+        worker._env, worker._label = env, label
+        worker._restarts |= application["restart"]
+        workers.append(worker)
+    with probing_connections(config), ThreadPoolExecutor(len(workers)) as threads:
+        running = [threads.submit(worker.run) for worker in workers[1:]]
+        if port := application["wait_for_port"]:
+            print(f"outlast: waiting for port {port}", flush=True)
+            while not stopped.is_set() and not _is_listening(port):
+                time.sleep(POLL_S)
+        if not stopped.is_set():
+            running.append(threads.submit(workers[0].run))
+            while (
+                not stopped.is_set()
+            ):  # polled, because a signal that another thread receives does not wake this one
+                time.sleep(POLL_S)
+            workers[0].stop()
+            wait(running[-1:])
+        for worker in workers:
+            worker.stop()
+        for each in running:
+            each.result()
+
+
+def main(arguments: list[str]) -> int:
+    """Run the application, or only its set-up commands."""
+    config = WorkerConfig.read(Path(arguments[0]))
+    application: Application = json.loads(os.environ.pop(VARIABLE))
+    os.environ.pop("OPENBLAS_NUM_THREADS", None)
+    if application["is_lab"]:
+        _prepare_host(config, application["env"])
+    env = {**os.environ, **application["env"], "PWD": config.folder}
+    if "--setup" in arguments:
+        return _set_up(application["setup"], config.folder, env)
+    _run(config, application, env)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,87 @@
+"""The base class of the workloads whose program is measured on the servers."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, ClassVar
+
+from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres.workloads.program import ProgramWorkload
+
+if TYPE_CHECKING:
+    from outlast.checkers.base import Checker
+    from outlast.checkers.definition import Terms
+    from outlast.config import WorkloadSpec
+    from outlast.workloads._programs import ProgramRun
+    from outlast.workloads.base import LoadContext
+    from outlast.workloads.config import WorkerConfig
+
+
+class ApplicationWorkload(ProgramWorkload):
+    """See ``outlast.workloads._programs.RunsProgram``. Workers import this, so the runner's code is imported late."""
+
+    worker_module: ClassVar[str] = "outlast.plugins.postgres._application.worker"
+    checkers: ClassVar[tuple[str, ...]] = (
+        "program_lost_writes",
+        "program_split_brain",
+        "program_outage",
+        "command_ended",
+        "sql_checks",
+    )
+    _compares_all_tables: ClassVar[bool] = True
+
+    def _settings(self, given: Mapping[str, object]) -> Settings:
+        return Settings.read(self.name, self.parameters, given)
+
+    def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+        from outlast.plugins.postgres._application.environment import check_runnable
+
+        check_runnable(self.name, self._settings(next(one for one in specs if one.name == self.name).params))
+
+    def _program_paths(self, spec: WorkloadSpec) -> list[str]:
+        settings = self._settings(spec.params)
+        commands = (settings.argv, settings.scripts, *settings.setup, *settings.processes.values())
+        variables = {**os.environ, **settings.env}
+        lists = [value for name, value in variables.items() if name.endswith("PATH")]
+        lists += [argument for argv in commands for argument in argv]
+        return [".", *(path for text in lists for path in text.split(os.pathsep))]
+
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Return its one worker. The program runs in the user's directory, or in a copy if the lab cannot see that."""
+        from outlast.plugins.postgres.clients.own_program import CLIENTS
+        from outlast.plugins.postgres.clients.program_files import _is_visible, stage_program
+        from outlast.plugins.postgres.clients.sql_load import connected
+
+        argv, folder = self.argv(spec.params, spec.clients.follow), Path.cwd()
+        if not await _is_visible(context.host, argv):
+            argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
+        clients = CLIENTS * (1 + len(self._settings(spec.params).processes))
+        return [replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))]
+
+    def _program_run(
+        self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
+    ) -> ProgramRun:
+        from outlast.plugins.postgres._application.session import ProgramSession
+        from outlast.plugins.postgres._application.tables import Tables
+        from outlast.workloads import WORKLOADS
+
+        settings = self._settings(next(one for one in specs if one.name == self.name).params)
+        others = [
+            table
+            for one in specs
+            if one.name != self.name
+            for table in getattr(WORKLOADS[one.name], "tables", ())
+        ]
+        tables = Tables(context.cluster.spec.database, others, () if settings.scripts else self.tables)
+        return ProgramSession(context, config, settings, tables)
+
+    def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
+        """Apply a checker to the operations that the program reported, or else to its commits."""
+        from outlast.checkers._programs.requests import OnProgram
+
+        return OnProgram(checker, self.name)

@@ -1,0 +1,56 @@
+"""A user's program in a run's report."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from outlast.checkers._programs.downtime import RECOVERED_AFTER, RECOVERY
+from outlast.checkers._programs.losses import CommitCounts
+from outlast.history._programs import OUTPUT_FILE
+from outlast.history.documents import Documented
+from outlast.history.history import History
+from outlast.history.wording import joined
+from outlast.report.findings import CheckResult
+
+
+@dataclass(frozen=True, slots=True)
+class ProgramReport(Documented):
+    """The field ``program`` of docs/reference/json.md."""
+
+    committed: int | None
+    lost: int | None
+    uncertain: int | None
+    lost_by_table: Mapping[str, int]
+    unchecked: tuple[str, ...]
+    recovery: str | None
+    recovered_after_cluster_s: float | None
+    connection: str
+    output: str
+
+    @classmethod
+    def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
+        """Return it, or None for a run without a program."""
+        if not history.programs:
+            return None
+        counts = [CommitCounts.of(history, record) for record in history.programs if record.is_measured]
+        gap = next((one.details for check in checks for one in check.evidence if RECOVERY in one.details), {})
+        late_s = gap.get(RECOVERED_AFTER)
+        return cls(
+            sum(one.committed for one in counts) if counts else None,
+            sum(one.lost for one in counts) if counts and history.final else None,
+            sum(one.uncertain for one in counts) if counts and history.final else None,
+            {table: count for one in counts for table, count in one.tables.items()},
+            tuple(dict.fromkeys(text for record in history.programs for text in record.unchecked)),
+            str(gap[RECOVERY]) if gap else None,
+            late_s if isinstance(late_s, int | float) else None,
+            "; ".join(record.connection for record in history.programs),
+            str(store / OUTPUT_FILE),
+        )
+
+    @property
+    def notes(self) -> list[tuple[str, str]]:
+        """What a reader needs beside the figures, with labels."""
+        notes = [("Not checked", joined(self.unchecked))] if self.unchecked else []
+        return [*notes, ("Client settings", self.connection)]

@@ -1,0 +1,60 @@
+"""The interface between a run and a workload that runs a user's program."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
+
+from outlast.errors import AbortedError
+
+if TYPE_CHECKING:
+    from outlast.config import WorkloadSpec
+    from outlast.history.history import History
+    from outlast.workloads.base import LoadContext
+    from outlast.workloads.config import WorkerConfig
+
+
+class ProgramNotStartedError(AbortedError):
+    """The program never began to work, so the run tested nothing."""
+
+
+class ProgramRun(Protocol):
+    """Accompanies one program through a run. Its methods are called in this order."""
+
+    @property
+    def env(self) -> Mapping[str, str]:
+        """The variables for its worker."""
+
+    async def start(self) -> None:
+        """Prepare for the worker's start. Raises ProgramNotStartedError and ConfigError."""
+
+    async def wait_until_working(self, *, has_faults: bool) -> None:
+        """Return when the timeline may begin. Raises ProgramNotStartedError."""
+
+    def last_ack_ns(self) -> int:
+        """Return when the program last did successful work."""
+
+    async def stop(self) -> None:
+        """Called after the worker has stopped, also if ``start`` failed."""
+
+    async def completed(self, history: History) -> History:
+        """Return the history with what is known about the program only after the final read."""
+
+    def close(self) -> None:
+        """Release what it holds, however the run ended."""
+
+
+@runtime_checkable
+class RunsProgram(Protocol):
+    """A workload whose one worker runs a user's program."""
+
+    def _program_run(
+        self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
+    ) -> ProgramRun:
+        """Return what accompanies the worker. specs: all workloads of the drill."""
+
+    def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+        """Raise ConfigError if the program cannot run on this machine, or beside the other workloads."""
+
+    def _program_paths(self, spec: WorkloadSpec) -> list[str]:
+        """Return the paths that the program may need to see."""
