@@ -32,7 +32,9 @@ class Combined:
         """Return a finding with the summary of each part, and their evidence, the worst first."""
         found = {label: part.check(history, deadline) for label, part in self.parts.items()}
         verdict = worst(finding.verdict for finding in found.values())
-        ordered = sorted(found.values(), key=lambda one: (one.verdict is not verdict, one.margin or 0.0))
+        ordered = sorted(
+            found.values(), key=lambda one: (one.verdict is not verdict, one.value is None, one.margin or 0.0)
+        )
         combined = replace(
             ordered[0],
             summary="; ".join(f"{label}: {finding.summary}" for label, finding in found.items()),

@@ -21,7 +21,7 @@ def _hidden_folders(paths: Iterable[str]) -> tuple[str, ...]:
     places = [
         place
         for path in paths
-        if os.path.exists(path)
+        if os.access(path, os.F_OK)
         for place in (Path(path).absolute(), Path(path).resolve())
     ]
     tops = (top for place in places for top in (place, *place.parents) if str(top.parent) in PRIVATE_PLACES)

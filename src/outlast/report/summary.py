@@ -239,13 +239,15 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
         detail += f"; {_by_path(lost, run.acked_lost_direct)}"
     if (local := check.anomalies.get("local_lost")) and detail != check.summary:
         detail += f"; {plural(local, 'write')} lost after a warning that the commit was only local"
+    is_certain = check.verdict in _DECIDED and not (run.program and run.program.unchecked)
     value = (
         plural(lost, "transaction" if run.program else "write")
         if lost
         else "none"
-        if check.verdict in _DECIDED
+        if is_certain
         else "none found"
     )
+    detail = detail.removeprefix(f"{value} lost ")
     stated = f"at most {plural(limit, 'write')}" if limit else ""
     return Statement(label, value, detail, stated, check.verdict)
 

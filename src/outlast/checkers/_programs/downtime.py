@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -23,7 +24,7 @@ from outlast.units import NS_PER_S
 
 RECOVERY: Final = "program_recovery"
 RECOVERED_AFTER: Final = "recovered_after_cluster_s"
-"""In the details of the evidence: the recovery in words, and its delay, which is None if the program never recovered."""
+"""In the details of the evidence: the recovery in words, and its delay (None if it never came)."""
 
 _IDLE_NS: Final = 3 * NS_PER_S
 """A program that has done nothing for this long, and for three of its usual pauses, is not working."""
@@ -120,7 +121,10 @@ class ProgramOutage(Outage):
         who = f"your program's writes to {listed(tables)}" if tables else "your program"
         late_s = max(0, gap.end_ns - back_ns) / NS_PER_S
         if not gap.ended:
-            recovery = f"{who} never recovered, although the cluster accepted writes for the last {rounded_seconds(late_s)}"
+            recovery = (
+                f"{who} never recovered, although the cluster accepted writes for the last "
+                f"{rounded_seconds(late_s)}"
+            )
         elif late_s < _SAME_TIME_S:
             recovery = f"{who} recovered within {_SAME_TIME_S:g} s of the cluster"
         else:
@@ -145,7 +149,10 @@ class ProgramOutage(Outage):
         )
         if finding.verdict is not Verdict.FAIL or not is_own_fault:
             return finding
-        sentence = f"New connections could commit from {seconds_in(history, back_ns):.1f} s on, so the rest of the delay was in your program."
+        sentence = (
+            f"New connections could commit from {seconds_in(history, back_ns):.1f} s on, so the rest of the delay "
+            "was in your program."
+        )
         finding = replace(finding, cause=Cause("program-slow-to-recover", sentence, remedy=_ADVICE))
         over = f", so its downtime of {lasted} is over the limit of {self.limit:g} s" * gap.ended
         return with_headline(finding, f"Y{recovery[1:]}{over}.")
@@ -164,7 +171,7 @@ def _is_steady(history: History, times_ns: I64) -> bool:
     if len(before) < _STEADY_COMMITS:
         return False
     longest_ns = int(np.diff(before, append=fault_ns).max())
-    return fault_ns - before[0] > max(NS_PER_S, 3 * longest_ns)
+    return fault_ns - int(before[0]) > max(NS_PER_S, 3 * longest_ns)
 
 
 def _exit_ns(history: History) -> int | None:
@@ -203,7 +210,7 @@ def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
 
 
 def _while_running(history: History, work_ns: I64) -> History:
-    """Return the history up to the program's last work, if it then finished by itself with nothing left to recover from."""
+    """Return the history up to the program's last work, if it had recovered and then finished by itself."""
     exit_ns, last_ns = _exit_ns(history), int(work_ns[-1])
     if not history.faults:
         return replace(
@@ -227,7 +234,7 @@ def _cluster_back_ns(history: History, record: ProgramRecord, gap: _Gap) -> int 
         return None
     pauses = [
         (end - start, end)
-        for start, end in zip(times, times[1:], strict=False)
+        for start, end in pairwise(times)
         if end > gap.start_ns and start < gap.end_ns and end - start > _PROBE_PAUSE_NS
     ]
     return max(pauses)[1] if pauses else gap.start_ns

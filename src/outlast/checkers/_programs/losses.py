@@ -12,6 +12,7 @@ import numpy as np
 from outlast.checkers._programs.requests import record_of
 from outlast.checkers.base import Evidence, Finding, Verdict, worst
 from outlast.checkers.causes.cause import Cause
+from outlast.checkers.durability.lost_cause import LostCause
 from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.checkers.durability.split_brain import SplitBrain
 from outlast.checkers.durability.writes import acks_of, durable_acks_of, no_final_read
@@ -87,7 +88,7 @@ class ProgramLosses:
         finding = Finding(
             self.name,
             Verdict.FAIL if lost > self.limit else Verdict.UNKNOWN if is_open else Verdict.PASS,
-            "; ".join(_loss_clauses(counts, record)),
+            "; ".join([*_loss_clauses(counts, record), *_cause_clause(history, record)]),
             value=lost,
             limit=self.limit,
             anomalies={
@@ -120,7 +121,7 @@ def _loss_clauses(counts: CommitCounts, record: ProgramRecord) -> Iterator[str]:
     total = plural(counts.committed, "committed transaction")
     if counts.lost:
         tables = listed([f"{name} ({count:,})" for name, count in counts.tables.items()])
-        yield f"{counts.lost:,} of {total} lost, in {tables}"
+        yield f"{plural(counts.lost, 'transaction')} lost out of {counts.committed:,} committed, in {tables}"
     elif counts.committed:
         yield f"{total} survived"
     if discarded := counts.uncertain - record.unrecorded:
@@ -136,12 +137,18 @@ def _loss_clauses(counts: CommitCounts, record: ProgramRecord) -> Iterator[str]:
     yield from record.gaps
 
 
+def _cause_clause(history: History, record: ProgramRecord) -> Iterator[str]:
+    function = commit_function(record.workload)
+    if lost := np.flatnonzero(acks_of(history, function) & ~durable_acks_of(history, function)).tolist():
+        yield f"cause: {LostCause(history, function).counted(lost)}"
+
+
 def _loss_evidence(history: History, record: ProgramRecord, deadline: int) -> Iterator[Evidence]:
     for piece in LostWrites(commit_function(record.workload)).check(history, deadline).evidence:
         tables = record.tables[history.ops.key[piece.ops[0]]]
         rest = piece.message.removeprefix(f"write {piece.details['value']}")
         details = {**piece.details, "tables": [*tables]}
-        yield Evidence(f"a transaction on {listed(tables)}{rest}", piece.ops, details)  # type: ignore[arg-type]
+        yield Evidence(f"a transaction on {listed(tables)}{rest}", piece.ops, details)
 
 
 @dataclass(frozen=True, slots=True)

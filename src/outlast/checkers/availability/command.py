@@ -37,7 +37,8 @@ class CommandEnded:
         bad = [index for index in ends.tolist() if ops.outcome[index] != int(Outcome.OK)]
         summary = f"the program failed: {ops.error_text(bad[0])}" if bad else "the program exited normally"
         if told.any():
-            summary += f"; it reported {plural(ok, 'successful operation')} and {plural(int(told.sum()) - ok, 'failure')}"
+            summary += f"; it reported {plural(ok, 'successful operation')}"
+            summary += f" and {plural(int(told.sum()) - ok, 'failure')}"
         if not bad:
             return Finding(self.name, Verdict.PASS, summary, value=0, limit=0)
         at_ns = int(ops.complete_ns[bad[0]])

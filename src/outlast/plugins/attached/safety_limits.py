@@ -67,8 +67,10 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
             unmeasured = ["two_writers_s", *(() if spec.params.get("stored_ids") else ("acked_lost",))]
             if stated := [key for key in unmeasured if drill.checks.get(key, False) is not False]:
                 raise UnavailableError(
-                    f"cannot check {' and '.join(stated)} for a program on an attached cluster, whose WAL Outlast does not read",
-                    hint="run the drill in a lab, or use the line protocol and stored_ids with --set 'checks={acked_lost: 0}'",
+                    f"cannot check {' and '.join(stated)} for a program on an attached cluster, whose WAL "
+                    "Outlast does not read",
+                    hint="run the drill in a lab, or use the line protocol and stored_ids with "
+                    "--set 'checks={acked_lost: 0}'",
                 )
         if limits.rate_per_s is None:
             continue

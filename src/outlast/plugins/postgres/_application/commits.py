@@ -74,7 +74,7 @@ class _Seen(NamedTuple):
 def surviving_end(term: Term, final: FinalRead, survivor: WalDirectory) -> int:
     """Return the position up to which a term's WAL is part of the final primary's history.
 
-    The bytes are compared too: two servers can use one timeline number, and a power loss can discard WAL without a fork.
+    The bytes are compared too: two servers can share a timeline number, and a power loss can drop WAL without a fork.
     """
     wal, starts = term.wal, final.timeline_starts
     if wal.timeline not in dict(starts):

@@ -31,7 +31,7 @@ _EPOCH_2000_US: Final = 946_684_800_000_000
 
 
 class Commit(NamedTuple):
-    """A commit record. lsn: where it ends. clock_ns: the server's wall clock. xids: its own, then its subtransactions'."""
+    """A commit record. lsn: where it ends. clock_ns: the server's wall clock. xids: with subtransactions last."""
 
     lsn: int
     clock_ns: int

@@ -154,7 +154,7 @@ class ProgramWorker:
             self._note(_LIFE, STARTED, Outcome.OK, "")
         assert process.stdout is not None
         os.set_blocking(process.stdout.fileno(), False)
-        last, error, rest, asked_ns = "", "", b"", 0
+        last, raised, rest, asked_ns = "", "", b"", 0
         with selectors.DefaultSelector() as selector:
             selector.register(process.stdout, selectors.EVENT_READ)
             is_open = True
@@ -166,7 +166,7 @@ class ProgramWorker:
                     rest = rest[-LINE_MAX:]
                     for line in lines:
                         last = self._heard(line.decode(errors="replace").rstrip()) or last
-                        error = last if _ERROR.match(last) else error
+                        raised = last if _ERROR.match(last) else raised
                 elif not is_open:
                     time.sleep(POLL_S)
                 asked_ns = self._ask_to_end(process, asked_ns)
@@ -178,7 +178,7 @@ class ProgramWorker:
             os.killpg(process.pid, signal.SIGKILL)  # its children would go on writing during the final read
         process.stdout.close()
         # Node, Java and psycopg print more lines after the error itself.
-        last = error if error and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
+        last = raised if raised and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
         return process.wait(), redacted_log(last, [self._env.get("OUTLAST_PASSWORD", "")])
 
     def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:

@@ -1,0 +1,30 @@
+"""The append workload as an ordinary program. When it is stopped, it prints what its own history has acknowledged.
+
+Usage: append_program.py CLIENTS RATE
+"""
+
+import os
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+import psycopg
+
+from outlast.history.op import Outcome
+from outlast.history.reading import read_ops
+from outlast.workloads import WORKLOADS, WorkerConfig
+
+append, url, folder = WORKLOADS["append"], os.environ["DATABASE_URL"], tempfile.mkdtemp()
+with psycopg.connect(url, autocommit=True) as db:
+    for statement in append.setup:
+        db.execute(statement)
+dsn = psycopg.conninfo.make_conninfo(url, application_name="append", port=os.environ["PGPORT"])
+clients, rate, is_pooled = int(sys.argv[1]), float(sys.argv[2]), "OUTLAST_POOLER" in os.environ
+worker = append.worker(
+    WorkerConfig("append", folder, dsn, clients, rate_per_s=rate, prepared=not is_pooled, drain_s=1)
+)
+signal.signal(signal.SIGTERM, lambda *_: worker.stop())
+worker.run()
+ops = read_ops(Path(folder))
+print("".join(f"acknowledged {value}\n" for value in ops.value[ops.outcome_is(Outcome.OK)].tolist()))
