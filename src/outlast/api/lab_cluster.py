@@ -196,7 +196,7 @@ class OwnCluster(ClusterHandle):
                 for node in running.spec.nodes
                 if node.name in published
             },
-            running.spec.database,
+            self._database or running.spec.database,
             running.spec.user,
             str(running.credentials.passfile),
             certificates.libpq_parameters(running.lab.folder),
@@ -405,15 +405,21 @@ class OwnCluster(ClusterHandle):
         column: str | None = None,
         query: str | None = None,
         exactly_once: bool = False,
+        database: str | None = None,
     ) -> None:
         """Assert that no committed write was lost.
 
         Without arguments, this checks the latest recording, and stops it first if it is still running. With
         arguments, it checks your application's writes; see ``Cluster.assert_no_lost_writes``.
         """
-        if acknowledged is not None or table is not None or query is not None:
+        if acknowledged is not None or table is not None or query is not None or database is not None:
             super().assert_no_lost_writes(
-                acknowledged, table=table, column=column, query=query, exactly_once=exactly_once
+                acknowledged,
+                table=table,
+                column=column,
+                query=query,
+                exactly_once=exactly_once,
+                database=database,
             )
             return
         if not self.recordings:
@@ -437,7 +443,7 @@ class OwnCluster(ClusterHandle):
     async def _view(self) -> ClusterView:
         return await with_services(lookup.reload(self.running))
 
-    async def _connect(self) -> Connection:
+    async def _connect(self, database: str | None = None) -> Connection:
         running = self.running
         if not isinstance(running, HasServers):
             raise UnavailableError(f"{running.spec.system} has no PostgreSQL servers")
@@ -445,7 +451,9 @@ class OwnCluster(ClusterHandle):
         if primary is None:
             raise ClusterError("cannot read the data back, because no node is accepting writes")
         try:
-            return await running.connect(primary, database=running.spec.database, timeout_s=READ_TIMEOUT_S)
+            return await running.connect(
+                primary, database=database or running.spec.database, timeout_s=READ_TIMEOUT_S
+            )
         except (psycopg.Error, OSError, TimeoutError) as error:
             raise ClusterError(f"cannot read the data back from {primary}: {error}") from error
 
