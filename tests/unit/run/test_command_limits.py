@@ -1,14 +1,16 @@
-"""Outlast does not know the tables of a user's program, so it cannot compare them across nodes."""
+"""What a drill can state about a user's program, and what is refused before a lab starts."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 import pytest
+from program import outlast_in_process
 
 from outlast.config import DrillSpec, load_drill
 from outlast.errors import ConfigError
-from outlast.run.checks import applied_limits, validate_checks
+from outlast.plugins.postgres._application.settings import COMMAND, Settings
+from outlast.run.checks import applied_limits
 from outlast.run.prepare import plan_drill
 
 
@@ -18,15 +20,37 @@ def drill(folder: Path, workload: str, checks: str = "{}") -> DrillSpec:
     return load_drill(str(path))
 
 
-def test_replicas_are_compared_only_if_another_workload_has_tables(tmp_path: Path) -> None:
-    assert "replicas_equal" not in applied_limits(drill(tmp_path, "{command: {argv: [x]}}"))
-    assert applied_limits(drill(tmp_path, "{command: {argv: [x]}, append: {}}"))["replicas_equal"] is True
+def test_a_program_is_held_to_the_usual_limits(tmp_path: Path) -> None:
+    limits = applied_limits(drill(tmp_path, "{command: {argv: [x]}}"))
+    assert limits == {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": None}
 
 
-def test_asking_for_the_comparison_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="replicas_equal: cannot be checked with command") as refused:
-        validate_checks(drill(tmp_path, "{command: {argv: [x]}}", "{replicas_equal: true}"))
-    assert "command" not in str(refused.value.hint)
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("-- no-such-program", "program not found"),
+        ("--setup true", "requires a program"),
+        ("--set workload.command.env.URL=$NOT_SET -- true", "NOT_SET is not set"),
+        ("--set workload.command.processes.web=[no-such-program] -- true", "processes.web"),
+        ("--set workload={pgbench:{scripts:[none.sql@2]}}".replace(":", ":\t"), "cannot use none.sql"),
+    ],
+)
+def test_a_program_that_cannot_run_is_refused(arguments, message):
+    done = outlast_in_process("drill", "primary-partition", *arguments.split(" "))
+    assert (done.code, message in done.err) == (64, True), done.err
+
+
+@pytest.mark.parametrize(
+    ("setup", "commands"),
+    [
+        ("make all", [("sh", "-c", "make all")]),
+        (["make", "all"], [("make", "all")]),
+        (["make a", "b"], [("sh", "-c", "make a"), ("sh", "-c", "b")]),
+        (["a", ["make", "b"]], [("sh", "-c", "a"), ("make", "b")]),
+    ],
+)
+def test_a_set_up_is_one_command_or_several(setup, commands):
+    assert Settings.read("command", COMMAND, {"setup": setup}).setup == commands
 
 
 @pytest.mark.parametrize(
@@ -34,6 +58,11 @@ def test_asking_for_the_comparison_is_refused(tmp_path: Path) -> None:
     [
         ("{command: {argv: [x], rate: 5/s}}", "command.rate"),
         ("{command: {argv: [x], clients: 3}}", "command.clients"),
+        ("{command: {argv: [x], setup: 3}}", "command.setup"),
+        ("{command: {argv: [x], processes: [a]}}", "command.processes"),
+        ("{command: {argv: [x], invariants: {a: ''}}}", "command.invariants.a"),
+        ("{command: {argv: [x], acked_ids: '(a)'}}", "requires stored_ids"),
+        ("{command: {argv: [x], stored_ids: q, acked_ids: a}}", "exactly one group"),
         ("{drivers: {rate: 5/s}}", "drivers.rate"),
         ("{pgbench: {rate: 1/s}}", "pgbench.rate"),
         ("{pgbench: {clients: {pinned: on}}}", "pgbench.clients.pinned"),

@@ -28,9 +28,10 @@ ONLY_READ = {"read-load", "patients-read"}
 UNIQUE_SQL = {"append", "cdc", "healthcare", "patients", "soak-writer", "transactions", "vectors"}
 TRANSACTIONS = {"bank", "counter", "list-append", "long-fork", "register", "rw-register", "set"}
 READING = ONLY_READ | TRANSACTIONS | {"healthcare", "vectors", "kv", "log-group"}
+PROGRAMS = {"command", "pgbench"}
 ACCEPTED = {
-    "acked_lost": UNIQUE_SQL | {"log", "log-group", "log-transactions", "set", "drivers"},
-    "two_writers_s": UNIQUE_SQL | TRANSACTIONS,
+    "acked_lost": UNIQUE_SQL | PROGRAMS | {"log", "log-group", "log-transactions", "set", "drivers"},
+    "two_writers_s": UNIQUE_SQL | PROGRAMS | TRANSACTIONS,
     "read_errors": READING,
     "write_errors": EVERY - ONLY_READ,
     "accepted_without_majority": EVERY - ONLY_READ,
@@ -39,7 +40,6 @@ ACCEPTED = {
     "altered_rows": {"soak-writer"},
     "reconnect_s": {"drivers"},
     "restorable": UNIQUE_SQL,
-    "replicas_equal": EVERY - {"command"},
 }
 """Any other limit is accepted with every workload."""
 
@@ -97,7 +97,7 @@ def load(name, down=(0, 0)):
     if name == "drivers":
         return history_of(rows, {name: [row["value"] * 2 + item for row in acked for item in (0, 1)]})
     written = traits.write_function(workload)
-    is_read_back = name in ACCEPTED["acked_lost"]
+    is_read_back = name in ACCEPTED["acked_lost"] - PROGRAMS
     return history_of(
         rows, {written: [row["value"] for row in acked if row["f"] == written]} if is_read_back else {}
     )

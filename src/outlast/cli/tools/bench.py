@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 CHECKOUT: Final = Path(outlast.__file__).parents[2]
 BENCHES: Final = (
+    "application",
     "assess",
     "bringup",
     "campaign",

@@ -109,7 +109,10 @@ def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str
     variables["OUTLAST_HOST"] = PRIMARY_NAME if is_lab and "," in hosts else hosts
     variables["OUTLAST_PORT"] = ports[0]
     if is_lab:
-        variables["OUTLAST_PASSWORD"] = config.password(given["user"])
+        # Many drivers read no password file. PGPASSWORD is not set, because it would apply to every user.
+        password = variables["OUTLAST_PASSWORD"] = config.password(given["user"])
+        url = re.sub(r"&?passfile=[^&]*", "", variables["DATABASE_URL"]).removesuffix("?")
+        variables["DATABASE_URL"] = url.replace("@", f":{quote(password, safe='')}@", 1)
     return variables
 
 

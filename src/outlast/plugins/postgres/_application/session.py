@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 import numpy as np
 
@@ -60,7 +61,7 @@ class ProgramSession:
         self._settings = settings
         self._log = self._host.folder / f"log/{config.name}.log"
         self._started_ns = 0
-        self._secrets = known_secrets(self._cluster)
+        self._secrets = [form for one in known_secrets(self._cluster) for form in (one, quote(one, safe=""))]
         # On an attached cluster, the WAL is out of reach and holds other applications' commits too.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
         self._watch = CommitWatch(self._cluster, config, tables, self._point_at) if is_lab else None
@@ -185,6 +186,8 @@ class ProgramSession:
     def _not_started(self, what: str) -> ProgramNotStartedError:
         lines = self._last_lines()
         quoted = "".join(f"\n{line}" for line in lines)
+        if re.search(r"PGPASSWORD|password must be a string|no password supplied", quoted):
+            what += ". To pass the password in a variable, add --set 'workload.command.env.PGPASSWORD=$OUTLAST_PASSWORD'"
         return ProgramNotStartedError(
             f"{what}. Its output ends with:{quoted}" if lines else f"{what}, and printed nothing"
         )

@@ -1,0 +1,145 @@
+"""Programs that know nothing about Outlast, on real clusters."""
+
+import json
+import sys
+from pathlib import Path
+
+import pytest
+from program import outlast
+from skips import needs
+
+from outlast.report.summary import summarize
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
+
+FILES = {
+    "settings.py": """
+import os
+SECRET_KEY, INSTALLED_APPS = "x", ["procrastinate.contrib.django"]
+DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}}
+""",
+    "orders.py": """
+import itertools, time, django
+django.setup()
+from django.db import connection, transaction
+from procrastinate.contrib.django import app
+for number in itertools.count(1):
+    try:
+        with transaction.atomic(), transaction.atomic():
+            connection.cursor().execute("INSERT INTO orders VALUES (%s)", [number])
+            app.configure_task("receipt").defer(number=number)
+        print("placed", number)
+    except Exception:
+        connection.close()
+    time.sleep(0.05)
+""",
+    "orders.js": """
+const pool = new (require("pg").Pool)().on("error", () => {});
+(async () => {
+  for (let number = 1; ; number++) {
+    await pool.query("INSERT INTO orders VALUES ($1)", [number]).then(() => console.log("placed", number), () => {});
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+})();
+""",
+    "order.sql": "INSERT INTO orders VALUES (:client_id);",
+}
+CREATE = "psql -c 'CREATE TABLE orders (id int)'"
+PROGRAMS = {
+    "django": [
+        "--setup",
+        CREATE,
+        "--setup",
+        f"{sys.executable} -m django migrate",
+        "--",
+        sys.executable,
+        "orders.py",
+    ],
+    "node": ["--setup", CREATE, "--", "node", "orders.js"],
+    "pgbench": [
+        "--set",
+        "workload=" + json.dumps({"pgbench": {"setup": CREATE, "scripts": ["order.sql"], "rate": 20}}),
+    ],
+}
+
+
+@needs("node")
+@pytest.mark.parametrize(
+    ("program", "sync"),
+    [
+        pytest.param(*case, marks=() if case in (("node", "off"), ("pgbench", "on")) else pytest.mark.slow)
+        for case in ((program, sync) for program in PROGRAMS for sync in ("off", "on"))
+    ],
+)
+def test_a_partition_loses_commits_only_without_a_synchronous_standby(tmp_path, monkeypatch, program, sync):
+    for name, text in FILES.items():
+        (tmp_path / name).write_text(text)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "settings")
+    monkeypatch.setenv("NODE_PATH", "/usr/local/lib/node_modules:/usr/share/nodejs")
+    settings = [
+        f"sync={sync}",
+        "timeline.0.heal=after_failover",
+        "checks.outage_s=120",
+        "duration=150",
+        "profile=fast",
+    ]
+    options = [f"--set={one}" for one in settings]
+    done = outlast(
+        "drill", "primary-partition", "--json", *options, *PROGRAMS[program], user="ordinary", timeout_s=400
+    )
+    assert done.json.get("program"), done.out + done.err
+    found = done.json["program"]
+    assert found["recovered_after_cluster_s"] is not None and done.json["outage_s"] > 10
+    if program != "pgbench":  # SIGTERM can come between a commit and its line
+        placed = Path(found["output"]).read_text().count("placed ")
+        assert found["committed"] - 1 <= placed <= found["committed"] + found["uncertain"]
+    if sync == "on":
+        assert (found["lost"], found["uncertain"], done.json["checks"][1]["verdict"]) == (0, 0, "pass")
+        return
+    assert done.code == 1 and done.json["acked_lost"] == found["lost_by_table"]["orders"] > 0
+    assert ("procrastinate_jobs" in found["lost_by_table"]) == (program == "django")
+    assert (
+        f"Your program lost {found['lost']} committed transaction" in outlast("check", done.json["store"]).out
+    )
+
+
+def drill(**command):
+    timeline = [{"at": 1, "fault": "backend_terminate", "on": "primary"}]
+    return json.dumps({"workload": {"command": command}, "timeline": timeline, "duration": 4})
+
+
+async def test_a_program_that_never_connects_is_invalid_and_quoted(run):
+    result = await run(
+        drill(argv=["sh", "-c", "echo OK: liveness probe; sleep 99; " + "true; " * 60], start_timeout=3)
+    )
+    assert (result.verdict, result.history.faults) == ("invalid", ())
+    assert summarize(result.report()).headline.endswith("Its output ends with:\nOK: liveness probe")
+
+
+async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):
+    insert = (
+        "psql -qc 'INSERT INTO drafts VALUES (1), (1), (2)' && echo saved 1 saved 2 saved 3 at $DATABASE_URL"
+    )
+    command = {
+        "setup": ["psql -c 'CREATE UNLOGGED TABLE drafts (id int)'", insert],
+        "processes": {"web": [sys.executable, "-m", "http.server", "8000", "--bind", "127.0.0.1"]},
+        "wait_for_port": 8000,
+        "argv": [
+            sys.executable,
+            "-c",
+            "import urllib.request as r; r.build_opener(r.ProxyHandler({})).open('http://localhost:8000')",
+        ],
+        "stored_ids": "SELECT id FROM drafts;",
+        "acked_ids": r"saved (\d)",
+        "invariants": {"few": "SELECT count(*) < 3 FROM drafts", "small": "SELECT id < 3 FROM drafts"},
+    }
+    result = await run(json.dumps({"workload": {"command": command}, "duration": 1}))
+    report = result.report()
+    assert summarize(report).headline == "Your program lost 1 acknowledged ID: 3."
+    assert report.check("sql_checks").summary == (
+        'your program stored 1 ID more than once: 1; the invariant "few" does not hold: it returned false'
+    )
+    assert "unlogged table drafts" in report.program.unchecked[0]
+    output = Path(report.program.output).read_text()
+    assert "web: " in output and "GET / " in output and cluster.credentials.password("appuser") not in output
