@@ -49,7 +49,7 @@ async def alone(cluster: Cluster, argv: list[str]) -> str:
 async def compare() -> Case:
     """Return the means of several pairs, in which the two take turns to go first."""
     spec = load_cluster("patroni", [])
-    async with lifecycle.temporary(spec, lifecycle.free_name("bench"), lambda _: None) as up:
+    async with lifecycle.temporary(spec, lifecycle.free_name("bench"), lambda _: None, keep=False) as up:
         pgbench, dsn = f"{client_bin_dir(up.cluster)}/pgbench", route(up.cluster, "libpq", Role.PRIMARY).dsn
         await measured(up.cluster, [pgbench, "-i", dsn])
         argv = [pgbench, "-n", "-N", "-c", "8", "-T", str(SECONDS), dsn]

@@ -82,6 +82,7 @@ def test_a_partition_loses_commits_only_without_a_synchronous_standby(tmp_path, 
         "timeline.0.heal=after_failover",
         "checks.outage_s=120",
         "duration=150",
+        "until=recovered",
         "profile=fast",
     ]
     options = [f"--set={one}" for one in settings]

@@ -19,6 +19,7 @@ def fault(name, at=3, on="primary", heal="after_failover", **params):
 
 TIMELINES = {
     "partition": [fault("net_partition")],
+    "behind-a-proxy": [fault("net_partition", peers="nodes"), fault("net_partition", at=4, peers="dcs")],
     "clients-cut": [fault("net_partition", clients="cut")],
     "replies-dropped": [fault("net_partition", kind="one-way-out", clients="cut")],
     "power-off": [fault("host_power_off")],
@@ -31,15 +32,15 @@ TIMELINES = {
     "switchover": [{"at": 3, "action": "switchover", "on": "primary"}],
     "two-failovers": [fault("net_partition"), fault("net_partition", at=55)],
 }
-LOSING = {"partition", "lag-then-power-off", "two-failovers"}
+LOSING = {"partition", "behind-a-proxy", "lag-then-power-off", "two-failovers"}
 RUNS = [
     *((name, f"--set sync={sync}") for name in TIMELINES for sync in ("off", "strict")),
     *((name, "--set sync=on") for name in ("partition", "power-off", "two-failovers")),
     ("partition", "--set sync=quorum"),
     ("power-off", "--set sync=quorum"),
     ("partition", "--set sync=on --set postgresql.parameters.synchronous_commit=local"),
-    ("partition", "--set sync=off --route haproxy"),
-    ("partition", "--set sync=off --route pgbouncer --set version=16"),
+    ("behind-a-proxy", "--set sync=off --route haproxy"),
+    ("behind-a-proxy", "--set sync=off --route pgbouncer --set version=16"),
     ("partition", "--set sync=off --system repmgr"),
     ("partition", "--set sync=off --system streaming"),
     ("partition", "--set sync=on --system pg_auto_failover"),

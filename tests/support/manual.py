@@ -38,6 +38,7 @@ GUIDES = {page.stem: page for page in sorted((ROOT / "docs/guides").glob("*.md")
 PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
 
 NOT_RUN = {
+    "outlast drill primary-partition --set sync=off -- python manage.py": "it needs the reader's project",
     "outlast collect": "it needs hosts to read; tests/e2e/test_collect.py tests it",
     "outlast install keepalived": "it needs apt's package lists, and would change the shared cache",
     "outlast drill by-hand": "it waits for someone to break the cluster; tests/drills/test_attached.py tests it",

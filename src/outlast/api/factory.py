@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import secrets
 from collections.abc import Sequence
 from pathlib import Path
@@ -71,7 +72,7 @@ def cluster(
         return DsnCluster(dsn, limits)
     if lab is not None:
         return OwnCluster(None, lab, limits, keep=True, fast_forward=fast_forward)
-    texts = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
+    texts = [f"{key}={json.dumps(value, default=os.fspath)}" for key, value in settings.items()]
     spec = with_route(load_cluster(what, texts), route)
     unique = f"{spec.name[:STEM_MAX]}-{secrets.token_hex(NAME_BYTES)}"
     lookup.lab_folder(name or unique)  # refuses a name that can't be one

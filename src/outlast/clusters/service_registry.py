@@ -18,7 +18,6 @@ from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeVi
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Refreshable, Service
 from outlast.systems.wait import wait_for
-from outlast.workloads.config import CLIENT_HOST
 
 PORTS_TRIED: Final = 100
 STOP_TIMEOUT_S: Final = 20.0
@@ -184,7 +183,7 @@ def log_files(cluster: Cluster, name: str) -> Mapping[str, Path]:
     host = cluster.lab.hosts.get(name)
     if host is None:
         return {}
-    if name == CLIENT_HOST:
+    if all(member.name != name for member in cluster.spec.members()):  # the clients' host
         return {path.stem: path for path in sorted(host.folder.glob("log/*.log"))}
     if entry is not None:
         return {log: host.folder / path for log, path in entry[1].logs.items()}

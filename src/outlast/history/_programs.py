@@ -53,6 +53,7 @@ class ProgramRecord:
     Attributes:
         is_measured: Whether its commits were read from the servers.
         has_connected: False if nothing shows that it reached the database.
+        reports_in_batches: Whether it reports its operations only once a second.
         tables: Each combination of tables that one of its transactions wrote.
         unrecorded: Transactions that had finished, but were not in the WAL when a server crashed.
         gaps: Why commits may be missing from the history.
@@ -65,6 +66,7 @@ class ProgramRecord:
     workload: str
     is_measured: bool = False
     has_connected: bool = True
+    reports_in_batches: bool = False
     tables: tuple[tuple[str, ...], ...] = ()
     unrecorded: int = 0
     gaps: tuple[str, ...] = ()

@@ -144,9 +144,7 @@ async def conclude(
     final, trouble = await _read(cluster, drill, record, start.folder)
     require_sound_route(cluster, record.start_ns)
     restored = await read_restored(cluster, drill, record.faults, say)
-    logs = await collect_logs(cluster, start.folder, record.start_ns, record.faults)
-    logs = {**logs, **getattr(cluster, "_run_notes", {})}
-    await asyncio.to_thread(store_logs, cluster, start.folder)
+    logs = await _stored_logs(cluster, start.folder, record)
     said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits, logs)
     say("checking the history")
     history = History(
@@ -201,6 +199,13 @@ async def conclude(
     return await judge_and_store(
         history, document, prepared.checkers, start, lambda told: (findings, {}), more
     )
+
+
+async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dict[str, JSON]:
+    """Store the cluster's logs, and return the run's notes about them."""
+    notes = await collect_logs(cluster, folder, record.start_ns, record.faults)
+    await asyncio.to_thread(store_logs, cluster, folder)
+    return {**notes, **getattr(cluster, "_run_notes", {})}
 
 
 def _upgraded_from(prepared: PreparedDrill, cluster: Cluster) -> dict[str, str]:

@@ -9,7 +9,7 @@ from program import outlast_in_process
 
 from outlast.config import DrillSpec, load_drill
 from outlast.errors import ConfigError
-from outlast.plugins.postgres._application.settings import COMMAND, Settings
+from outlast.plugins.postgres._application.settings import COMMAND, ProgramSettings
 from outlast.run.checks import applied_limits
 from outlast.run.prepare import plan_drill
 
@@ -50,7 +50,7 @@ def test_a_program_that_cannot_run_is_refused(arguments, message):
     ],
 )
 def test_a_set_up_is_one_command_or_several(setup, commands):
-    assert Settings.read("command", COMMAND, {"setup": setup}).setup == commands
+    assert ProgramSettings.read("command", COMMAND, {"setup": setup}).setup == commands
 
 
 @pytest.mark.parametrize(

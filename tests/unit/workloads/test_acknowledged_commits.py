@@ -7,7 +7,7 @@ import pytest
 from outlast.history.history import FaultRecord
 from outlast.plugins.postgres._application import commits
 from outlast.plugins.postgres._application.commits import Ack, TermCommits
-from outlast.plugins.postgres._application.sampling import Sample, Term
+from outlast.plugins.postgres._application.sampling import PrimarySample, Term
 from outlast.plugins.postgres._application.tables import Author, Written
 from outlast.plugins.postgres._application.wal import Commit
 
@@ -20,7 +20,7 @@ def term_of(monkeypatch):
         """One letter a sample: . before the commit, w waiting, v visible, c also confirmed, d also disconnected,
         a also no longer synchronous, r visible after a restart."""
         samples = [
-            Sample(
+            PrimarySample(
                 *(1 + (state == "r"), at * TICK, at * TICK, 1, at * TICK),
                 flushed=LSN - (state == "."),
                 next_xid=XID + (state not in ".w"),

@@ -65,7 +65,7 @@ class ProgramOutage(Outage):
         if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
             overall = self._gap(history, function, durable_acks_of(history, function))
             stalled = dict(self._stalled_tables(history, record, overall))
-            if self.workload == "pgbench":  # it reports only once a second
+            if record.reports_in_batches:
                 gaps = []
             gaps += [overall, *stalled.values()]
             tables = list(stalled)

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from outlast.history.history import FaultRecord, FinalRead
 from outlast.history.op import NEVER
-from outlast.plugins.postgres._application.sampling import XID_MASK, Sample, Term
+from outlast.plugins.postgres._application.sampling import XID_MASK, PrimarySample, Term
 from outlast.plugins.postgres._application.tables import Author, Written
 from outlast.plugins.postgres._application.wal import Commit, Decoder, Relation
 from outlast.plugins.postgres._application.wal_copy import WalDirectory
@@ -204,7 +204,7 @@ class TermCommits:
         is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
         return Ack.YES if is_certain else Ack.UNCERTAIN
 
-    def _could_reply(self, seen: _Seen, sample: Sample) -> bool:
+    def _could_reply(self, seen: _Seen, sample: PrimarySample) -> bool:
         """Return whether the server and the program's connections outlasted a commit."""
         replied_ns = seen.seen_ns + _REPLY_NS
         if any(

@@ -15,7 +15,7 @@ from urllib.parse import quote, urlencode
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast.errors import ConfigError
-from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres.clients.own_program import environment
 from outlast.workloads.config import WorkerConfig
 
@@ -40,7 +40,7 @@ _PROVIDED: Final = (
 )
 
 
-def search_path(settings: Settings) -> str:
+def search_path(settings: ProgramSettings) -> str:
     """Return the user's PATH. Unless she sets it, Outlast's Python comes after her own and before the system's."""
     if "PATH" in settings.env:
         return Template(settings.env["PATH"]).safe_substitute(os.environ)
@@ -51,7 +51,7 @@ def search_path(settings: Settings) -> str:
     return os.pathsep.join([*directories[:first], own, *directories[first:]])
 
 
-def check_runnable(workload: str, settings: Settings) -> None:
+def check_runnable(workload: str, settings: ProgramSettings) -> None:
     """Raise ConfigError for a program or a variable that does not exist."""
     commands = [("setup", one) for one in settings.setup[:1]]
     if not settings.setup:  # which may build the others
@@ -75,7 +75,7 @@ def check_runnable(workload: str, settings: Settings) -> None:
             )
 
 
-def program_environment(config: WorkerConfig, settings: Settings, *, is_lab: bool) -> dict[str, str]:
+def program_environment(config: WorkerConfig, settings: ProgramSettings, *, is_lab: bool) -> dict[str, str]:
     """Return all of a program's variables."""
     variables = {
         name: value for name, value in os.environ.items() if not (is_lab and _OTHER_DATABASE.fullmatch(name))

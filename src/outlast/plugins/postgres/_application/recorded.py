@@ -32,7 +32,7 @@ def with_commits(
     probes = (one for one in measured.transactions if one.written.author is Author.PROBE)
     keys = {tables: key for key, tables in enumerate(dict.fromkeys(one.written.tables for one in own))}
     kept, invoked = ~ops.f_is(function), attempts(ops, config)
-    reports = bool(invoked.any()) or config.workload == "pgbench"
+    reports = bool(invoked.any()) or record.reports_in_batches
     if invoked.any() or (not reports and sum(one.began_ns > history.start_ns for one in own) > 1):
         kept &= invoked | ~ops.f_is(config.workload)  # lines that merely start with "ok" are the last resort
     record = replace(

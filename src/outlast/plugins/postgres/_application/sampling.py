@@ -54,7 +54,7 @@ FROM pg_stat_get_activity(NULL) LEFT JOIN pg_stat_get_wal_senders() USING (pid)
 """
 
 
-class Sample(NamedTuple):
+class PrimarySample(NamedTuple):
     """A primary at one moment, which lies between asked_ns and at_ns.
 
     Attributes:
@@ -101,14 +101,14 @@ class Term:
     node: str
     wal: WalCopy
     commit_settings: set[str]
-    samples: list[Sample] = field(default_factory=list)
+    samples: list[PrimarySample] = field(default_factory=list)
     is_complete: bool = False
     replicated: int = 0
 
 
 @dataclass
 class _Server:
-    pending: deque[Sample] = field(default_factory=deque)
+    pending: deque[PrimarySample] = field(default_factory=deque)
     commit_settings: set[str] = field(default_factory=set)
     connections: int = 0
     replayed: int = 0
@@ -117,7 +117,7 @@ class _Server:
     term: Term | None = None
 
 
-class Sampler:
+class PrimarySampler:
     """Watches the servers. Run ``sample`` for each node, and call ``copy_wal`` from one thread."""
 
     def __init__(self, cluster: Cluster, folder: Path) -> None:
@@ -158,12 +158,12 @@ class Sampler:
         while (row := (await fetch_within(connection, _REPLAYED, timeout_s))[0])[0]:
             server.replayed, server.standby_ns = row[1] or 0, now_ns()
             await asyncio.sleep(_STANDBY_INTERVAL_S)
-        recent: deque[Sample] = deque()
+        recent: deque[PrimarySample] = deque()
         cursor = connection.cursor()
         while True:
             asked_ns, since = now_ns(), recent[-1].next_xid if recent else None
             await within(connection, cursor.execute(_SAMPLE, (since, self._cluster.spec.user)), timeout_s)
-            sample = Sample(server.connections, asked_ns, now_ns(), *(await cursor.fetchall())[0])
+            sample = PrimarySample(server.connections, asked_ns, now_ns(), *(await cursor.fetchall())[0])
             server.pending.append(sample)
             self.has_seen_session |= sample.sessions > 0
             server.standbys_max = max(server.standbys_max, len(sample.received))
@@ -190,7 +190,7 @@ class Sampler:
                 if server.standby_ns > last.at_ns:
                     server.term = None
 
-    def _term_of(self, node: str, sample: Sample) -> Term:
+    def _term_of(self, node: str, sample: PrimarySample) -> Term:
         server, source = self._servers[node], self.directories[node]
         term, start = server.term, sample.flushed
         if term is not None and term.wal.timeline == sample.timeline:

@@ -28,10 +28,11 @@ from outlast.hosts.base import Program
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres._application import environment, sql_checks, worker
 from outlast.plugins.postgres._application.recorded import attempts, with_commits
-from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres._application.tables import Tables
 from outlast.plugins.postgres._application.watch import CommitWatch, Measured
 from outlast.plugins.postgres.builds._clients import client_bin_dir
+from outlast.plugins.postgres.builds._extensions import extension_advice
 from outlast.plugins.postgres.clients.own_program import ENDED
 from outlast.run._stored_configuration import known_secrets
 from outlast.run.node_logs import end_of
@@ -45,6 +46,7 @@ _SETUP_TIMEOUT_S: Final = 1800.0
 _CATCH_UP_S: Final = 120.0
 _POLL_S: Final = 0.1
 _QUOTED_LINES: Final = 12
+_NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
 _STEADY_INTERVALS: Final = 4
 _STEADY_NS: Final = 5 * NS_PER_S
 """A table that is written in so many intervals this soon after the start is waited for after a fault."""
@@ -54,7 +56,7 @@ class ProgramSession:
     """See ``outlast.workloads._programs.ProgramRun``."""
 
     def __init__(
-        self, context: LoadContext, config: WorkerConfig, settings: Settings, tables: Tables
+        self, context: LoadContext, config: WorkerConfig, settings: ProgramSettings, tables: Tables
     ) -> None:
         self._cluster, self._host, _, self._folder = context
         self._config = config
@@ -73,7 +75,7 @@ class ProgramSession:
             processes={name: list(argv) for name, argv in settings.processes.items()},
             wait_for_port=settings.wait_for_port,
             restart=settings.restart,
-            is_lab=is_lab,
+            runtime=self._cluster.lab.runtime if is_lab else "",
         )
         self.env = {**WORKER_ENV, worker.VARIABLE: json.dumps(application)}
 
@@ -186,8 +188,11 @@ class ProgramSession:
     def _not_started(self, what: str) -> ProgramNotStartedError:
         lines = self._last_lines()
         quoted = "".join(f"\n{line}" for line in lines)
+        if missing := _NO_EXTENSION.search(quoted):
+            name = missing[1] or missing[2]
+            what += f". The extension {name} is missing: {extension_advice(name, self._cluster.spec)}"
         if re.search(r"PGPASSWORD|password must be a string|no password supplied", quoted):
-            what += ". To pass the password in a variable, add --set 'workload.command.env.PGPASSWORD=$OUTLAST_PASSWORD'"
+            what += ". To pass the password, add --set 'workload.command.env.PGPASSWORD=$OUTLAST_PASSWORD'"
         return ProgramNotStartedError(
             f"{what}. Its output ends with:{quoted}" if lines else f"{what}, and printed nothing"
         )
@@ -226,6 +231,7 @@ class ProgramSession:
         record = ProgramRecord(
             self._config.workload,
             is_measured=watch is not None,
+            reports_in_batches=not settings.argv,
             has_connected=watch is None or watch.sampler.has_seen_session,
             unchecked=tuple(self._unchecked()),
             connection=self._connection(),

@@ -121,7 +121,7 @@ PGBENCH: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class ProgramSettings:
     """The values of the parameters above."""
 
     argv: Sequence[str] = ()
@@ -139,7 +139,9 @@ class Settings:
     protocol: str = "simple"
 
     @classmethod
-    def read(cls, workload: str, parameters: Sequence[Parameter], given: Mapping[str, object]) -> Settings:
+    def read(
+        cls, workload: str, parameters: Sequence[Parameter], given: Mapping[str, object]
+    ) -> ProgramSettings:
         """Return a drill's settings. Raises ConfigError."""
         settings = cls(**parse_all(workload, parameters, given))
         for name, query in settings.queries.items():

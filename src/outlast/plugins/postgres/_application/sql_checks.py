@@ -12,7 +12,7 @@ from outlast.errors import ConfigError
 from outlast.history._programs import IdComparison, Invariant
 from outlast.history.wording import plural
 from outlast.pace import scaled
-from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres.servers.sighting import one_line
 from outlast.plugins.postgres.servers.views import within
 from outlast.systems.base import Cluster, HasServers
@@ -42,7 +42,7 @@ def _reason(error: Exception) -> str:
     return (isinstance(error, psycopg.Error) and error.diag.message_primary) or one_line(error)
 
 
-async def check_queries(cluster: Cluster, node: str, workload: str, settings: Settings) -> None:
+async def check_queries(cluster: Cluster, node: str, workload: str, settings: ProgramSettings) -> None:
     """Raise ConfigError for a query that is malformed. The program may yet create the tables that it reads."""
     for key, query in settings.queries.items():
         try:

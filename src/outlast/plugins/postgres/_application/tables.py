@@ -31,6 +31,13 @@ _MIGRATIONS: Final = re.compile(
     re.IGNORECASE,
 )
 _PROBE_TABLE: Final = "outlast_connections"
+_UNNAMED: Final = "a table that no longer exists"
+_FIRST_NORMAL_OID: Final = 16384
+
+
+def _is_created(relation: Relation) -> bool:
+    """Return whether it is newer than initdb. Autovacuum also writes to the catalogs of template databases."""
+    return relation[0] > 0 and relation[1] >= _FIRST_NORMAL_OID
 
 
 class Author(Enum):
@@ -75,7 +82,7 @@ class Tables:
 
     def unknown(self, relations: frozenset[Relation]) -> set[Relation]:
         """Return those that have no name yet."""
-        return {one for one in relations if one[0] and one not in self._names}
+        return {one for one in relations if _is_created(one) and one not in self._names}
 
     async def refresh(self, cluster: HasServers, node: str) -> None:
         """Read the names from a server. Raises psycopg.Error and OSError."""
@@ -95,7 +102,9 @@ class Tables:
 
     def written(self, relations: frozenset[Relation]) -> Written:
         """Return who wrote to these relations, and the program's tables among them."""
-        names = {self._names.get(one, "a table that no longer exists") for one in relations if one[0]}
+        names = {
+            self._names.get(one, _UNNAMED) for one in relations if one in self._names or _is_created(one)
+        }
         if _PROBE_TABLE in names:
             return Written(Author.PROBE)
         if tables := sorted(filter(self._is_programs, names)):

@@ -19,7 +19,7 @@ from outlast.history.history import History
 from outlast.history.op import Outcome
 from outlast.history.recorder import Recorder
 from outlast.plugins.postgres._application.commits import TermCommits, Transaction, surviving_end
-from outlast.plugins.postgres._application.sampling import INTERVAL_S, Sampler, Term
+from outlast.plugins.postgres._application.sampling import INTERVAL_S, PrimarySampler, Term
 from outlast.plugins.postgres._application.tables import Tables
 from outlast.plugins.postgres._application.wal import Decoder, Relation
 from outlast.systems.base import Cluster, HasServers
@@ -63,7 +63,7 @@ class CommitWatch:
         self._unnamed: dict[Relation, str] = {}
         self._looked_up: set[Relation] = set()
         self.tables = tables
-        self.sampler = Sampler(cluster, Path(config.ops_folder).parent)
+        self.sampler = PrimarySampler(cluster, Path(config.ops_folder).parent)
         self.work_ns: defaultdict[str, list[int]] = defaultdict(list)
         """By table, the intervals in which the program was seen to commit."""
 

@@ -32,25 +32,37 @@ HOSTS_FILE: Final = "application-hosts"
 
 
 class Application(TypedDict):
-    """What the worker runs. is_lab: whether it may change its own view of the file system."""
+    """What the worker runs. runtime: the lab's, or "" on the user's own machine."""
 
     env: dict[str, str]
     setup: list[list[str]]
     processes: dict[str, list[str]]
     wait_for_port: int
     restart: bool
-    is_lab: bool
+    runtime: str
 
 
-def _prepare_host(config: WorkerConfig, env: dict[str, str]) -> None:
+def _copy_hosts() -> None:
+    with Path("/etc/hosts").open("r+b") as file:
+        file.write(Path(HOSTS_FILE).read_bytes())
+        file.truncate()
+
+
+def _follow_hosts() -> None:
+    while True:
+        time.sleep(POLL_S)
+        _copy_hosts()
+
+
+def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str) -> None:
     """Give the application its /etc/hosts, and let it write to its directory and to the user's caches."""
-    try:
+    if runtime == "docker":  # a container may not mount, but that file is its own
+        _copy_hosts()
+        threading.Thread(target=_follow_hosts, daemon=True).start()
+    else:
         syscalls.unshare(syscalls.CLONE_NEWNS)
         syscalls.mount("none", "/", None, syscalls.MS_REC | syscalls.MS_PRIVATE)
         syscalls.mount(HOSTS_FILE, "/etc/hosts", None, syscalls.MS_BIND)
-    except OSError as error:
-        print(f"outlast: no host name follows the primary in this runtime: {error}", flush=True)
-    else:
         for folder in {config.folder, env.get("HOME", "/")} - {"/"}:
             with contextlib.suppress(OSError):  # it is hidden, or read-only for the user too
                 syscalls.mount(folder, folder, None, syscalls.MS_BIND | syscalls.MS_REC)
@@ -118,8 +130,8 @@ def main(arguments: list[str]) -> int:
     config = WorkerConfig.read(Path(arguments[0]))
     application: Application = json.loads(os.environ.pop(VARIABLE))
     os.environ.pop("OPENBLAS_NUM_THREADS", None)
-    if application["is_lab"]:
-        _prepare_host(config, application["env"])
+    if application["runtime"]:
+        _prepare_host(config, application["env"], application["runtime"])
     env = {**os.environ, **application["env"], "PWD": config.folder}
     if "--setup" in arguments:
         return _set_up(application["setup"], config.folder, env)

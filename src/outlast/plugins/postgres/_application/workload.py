@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from outlast.plugins.postgres._application.settings import Settings
+from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
@@ -33,8 +33,8 @@ class ApplicationWorkload(ProgramWorkload):
     )
     _compares_all_tables: ClassVar[bool] = True
 
-    def _settings(self, given: Mapping[str, object]) -> Settings:
-        return Settings.read(self.name, self.parameters, given)
+    def _settings(self, given: Mapping[str, object]) -> ProgramSettings:
+        return ProgramSettings.read(self.name, self.parameters, given)
 
     def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
         from outlast.plugins.postgres._application.environment import check_runnable

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
-from outlast.plugins.postgres._application.settings import PGBENCH, Settings
+from outlast.plugins.postgres._application.settings import PGBENCH, ProgramSettings
 from outlast.plugins.postgres._application.workload import ApplicationWorkload
 from outlast.plugins.postgres.workloads.base import refuse_tls
 from outlast.workloads.parameters import Parameter
@@ -46,7 +46,7 @@ _KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=1"
 """Without them, a client that waits for a reply never notices that its server has lost power."""
 
 
-def _scripts(settings: Settings) -> list[tuple[str, bytes, int]]:
+def _scripts(settings: ProgramSettings) -> list[tuple[str, bytes, int]]:
     """Return the name, text and weight of each script. Raises ConfigError."""
     scripts = []
     for given in settings.scripts:
@@ -111,12 +111,13 @@ class PgbenchWorkload(ApplicationWorkload):
     ) -> list[WorkerConfig]:
         """Create the tables if they are needed, and return its one worker with the scripts copied to its host."""
         from outlast.plugins.postgres.clients.sql_load import create_tables
+        from outlast.plugins.postgres.section import _DATA
 
         settings = self._settings(spec.params)
         scripts = _scripts(settings)
-        if not scripts:
+        if not scripts and not _DATA.of(context.cluster.spec):
             await create_tables(self, context.cluster)
-        elif not settings.setup and any(b"pgbench_" in text for _, text, _ in scripts):
+        elif not scripts or (not settings.setup and any(b"pgbench_" in text for _, text, _ in scripts)):
             await create_tables(self, context.cluster, [_UNLESS_LOADED])
         (config,) = await ApplicationWorkload.configs(self, context, spec, base)
         argv = [*config.argv, *(("-R", f"{spec.rate_per_s:f}") if spec.rate_per_s else ())]
