@@ -23,8 +23,8 @@ from outlast.systems.base import Cluster, Role
 from outlast.systems.credentials import PASSFILE
 from outlast.workloads.config import CLIENT_HOST
 
-SECONDS = 6
-PAIRS = 12
+SECONDS = 12
+PAIRS = 10
 
 
 async def measured(cluster: Cluster, argv: list[str]) -> str:

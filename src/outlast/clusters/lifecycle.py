@@ -27,7 +27,7 @@ from outlast.extras import EXTRAS, MissingExtraError, missing
 from outlast.hosts import runtimes
 from outlast.hosts.base import Ability, Lab
 from outlast.hosts.certificates import Authority
-from outlast.hosts.code_folders import _PROGRAM_FOLDERS
+from outlast.hosts.code_folders import _hidden_folders
 from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
@@ -125,7 +125,7 @@ def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabP
         volumes=[volume for node in nodes for volume in kind.volumes(spec, node).values()],
         ports=ports,
         image=spec.image,
-        visible=[*build_folders(spec), *_PROGRAM_FOLDERS.get()],
+        visible=[*build_folders(spec), *_hidden_folders()],
         container_names=spec.container_names,
     )
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable
 from contextvars import ContextVar
 from pathlib import Path
 
@@ -12,15 +11,27 @@ import outlast
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.registry import installed_plugins
 
-_PROGRAM_FOLDERS: ContextVar[tuple[str, ...]] = ContextVar("program_folders", default=())
-"""The directories of a user's program that new labs must not hide."""
+_PROGRAM_PATHS: ContextVar[tuple[str, ...]] = ContextVar("program_paths", default=())
+"""What a user's program may need to see in new labs. Any text that is not a path is ignored."""
 
 
-def _hidden_folders(paths: Iterable[str]) -> tuple[str, ...]:
-    """Return the top directories, such as /tmp/shop, of those paths that exist and that a lab would hide."""
+def _program_folders() -> list[Path]:
+    """Return the directories that a container needs for the user's program. A bin directory stands for its prefix."""
+    found = [Path(path).resolve() for path in _PROGRAM_PATHS.get() if os.access(path, os.F_OK)]
+    folders = (path if path.is_dir() else path.parent for path in found)
+    prefixes = {path.parent if path.name in ("bin", "sbin", "shims") else path for path in folders}
+    return [
+        path
+        for path in prefixes
+        if len(path.parts) > 2 and path.parts[1] not in ("usr", "etc", "dev", "proc", "sys", "run")
+    ]
+
+
+def _hidden_folders() -> tuple[str, ...]:
+    """Return the top directories, such as /tmp/shop, of the program's paths that a lab would hide."""
     places = [
         place
-        for path in paths
+        for path in _PROGRAM_PATHS.get()
         if os.access(path, os.F_OK)
         for place in (Path(path).absolute(), Path(path).resolve())
     ]

@@ -25,6 +25,9 @@ from outlast.history.op import NEVER, Ops
 from outlast.history.reading import read_recent, recordings
 from outlast.run.load import is_probe_name
 
+_PROGRAM_PAUSE_NS = 3 * OPEN_NS_MIN
+"""A program's commits are seen only a few times a second while it runs."""
+
 
 @dataclass(slots=True)
 class _Meter:
@@ -55,7 +58,8 @@ class _Meter:
                 start_ns, end_ns = self._longest(history, newest_ns)
                 self._keep(start_ns, end_ns)
                 # A long gap may turn out to precede the first fault, and must not hide the ones after it.
-                self.last_ack_ns = end_ns if end_ns - start_ns >= OPEN_NS_MIN else newest_ns
+                long_ns = _PROGRAM_PAUSE_NS if self.outage.always_asking else OPEN_NS_MIN
+                self.last_ack_ns = end_ns if end_ns - start_ns >= long_ns else newest_ns
         # The first failed operations of a long outage leave the recording's tail, so its start is remembered.
         if not self.waiting_ns and now_ns > self.last_ack_ns:
             start_ns, end_ns = self._longest(history, now_ns)

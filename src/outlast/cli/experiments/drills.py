@@ -45,7 +45,7 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
 from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
-from outlast.hosts.code_folders import _PROGRAM_FOLDERS, _hidden_folders
+from outlast.hosts.code_folders import _PROGRAM_PATHS
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.report.junit import junit
 from outlast.report.run_report import RunReport
@@ -319,7 +319,7 @@ async def _run(
     programs = [
         (kind, one) for one in drill.workloads() if isinstance(kind := WORKLOADS[one.name], RunsProgram)
     ]
-    _PROGRAM_FOLDERS.set(_hidden_folders(path for kind, one in programs for path in kind._program_paths(one)))
+    _PROGRAM_PATHS.set(tuple(path for kind, one in programs for path in kind._program_paths(one)))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:
         prepared = prepare_drill(planned, cluster)

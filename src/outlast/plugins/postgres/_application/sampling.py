@@ -21,13 +21,16 @@ from outlast.pace import scaled
 from outlast.plugins.postgres._application.wal_copy import WalCopy, WalDirectory
 from outlast.plugins.postgres.servers.views import COMMIT_SETTING, Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasServers
+from outlast.units import NS_PER_S
 
-INTERVAL_S: Final = 0.1
+INTERVAL_S: Final = 0.2
 _AT_RISK_INTERVAL_S: Final = 0.01
 """While a standby is missing or behind. Only then can a commit be lost that is older than the last sample."""
 _STANDBY_INTERVAL_S: Final = 0.25
+_CALM_INTERVALS: Final = 8
+"""A standby is asked this much less often while all stream from a primary, because none can have been promoted."""
 _TIMEOUT_S: Final = 2.0
-_SILENT_NS: Final = 200_000_000
+_SILENT_NS: Final = 300_000_000
 XID_MASK: Final = 0xFFFFFFFF
 
 _SERVER: Final = f"""
@@ -111,6 +114,7 @@ class _Server:
     pending: deque[PrimarySample] = field(default_factory=deque)
     commit_settings: set[str] = field(default_factory=set)
     connections: int = 0
+    is_connected: bool = False
     replayed: int = 0
     standby_ns: int = 0
     standbys_max: int = 1
@@ -125,6 +129,7 @@ class PrimarySampler:
         self._cluster = cluster
         self._folder = folder
         self._servers = {node.name: _Server() for node in cluster.spec.nodes}
+        self._calm_ns = 0
         self.directories: dict[str, WalDirectory] = {}
         self.terms: list[Term] = []
         self.has_seen_session = False
@@ -140,6 +145,7 @@ class PrimarySampler:
                     await self._sample_on(node, connection)
             except (psycopg.Error, OSError) as error:
                 self.last_error = f"{node}: {str(error).strip()}"
+            self._servers[node].is_connected = False
             await asyncio.sleep(_STANDBY_INTERVAL_S)
 
     async def _sample_on(self, node: str, connection: Connection) -> None:
@@ -155,9 +161,13 @@ class PrimarySampler:
         self.directories[node] = WalDirectory(local_path(node, Path(data, "pg_wal")), segment_bytes)
         server.commit_settings.update(settings)
         server.connections += 1
+        server.is_connected = True
         while (row := (await fetch_within(connection, _REPLAYED, timeout_s))[0])[0]:
             server.replayed, server.standby_ns = row[1] or 0, now_ns()
-            await asyncio.sleep(_STANDBY_INTERVAL_S)
+            for _ in range(_CALM_INTERVALS):
+                await asyncio.sleep(_STANDBY_INTERVAL_S)
+                if now_ns() - self._calm_ns > _SILENT_NS:
+                    break
         recent: deque[PrimarySample] = deque()
         cursor = connection.cursor()
         while True:
@@ -168,9 +178,10 @@ class PrimarySampler:
             self.has_seen_session |= sample.sessions > 0
             server.standbys_max = max(server.standbys_max, len(sample.received))
             recent.append(sample)
-            while len(recent) > 1 and sample.at_ns - recent[1].at_ns > INTERVAL_S * 1e9:
+            while len(recent) > 1 and sample.at_ns - recent[1].at_ns > INTERVAL_S * NS_PER_S:
                 recent.popleft()
             is_at_risk = sum(lsn >= recent[0].flushed for lsn in sample.received) < server.standbys_max
+            self._calm_ns = 0 if is_at_risk else sample.at_ns
             await asyncio.sleep(_AT_RISK_INTERVAL_S if is_at_risk else INTERVAL_S)
 
     def copy_wal(self, *, is_last: bool = False) -> None:
@@ -185,7 +196,7 @@ class PrimarySampler:
                 continue
             last = term.samples[-1]
             term.wal.extend(last.flushed)
-            if is_last or now_ns() - last.at_ns > _SILENT_NS:
+            if is_last or not server.is_connected or now_ns() - last.at_ns > _SILENT_NS:
                 self._copy_rest(term)
                 if server.standby_ns > last.at_ns:
                     server.term = None
