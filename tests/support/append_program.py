@@ -19,7 +19,8 @@ append, url, folder = WORKLOADS["append"], os.environ["DATABASE_URL"], tempfile.
 with psycopg.connect(url, autocommit=True) as db:
     for statement in append.setup:
         db.execute(statement)
-dsn = psycopg.conninfo.make_conninfo(url, application_name="append", port=os.environ["PGPORT"])
+settings = psycopg.conninfo.conninfo_to_dict(url, application_name="append", port=os.environ["PGPORT"])
+dsn = psycopg.conninfo.make_conninfo(**settings | {"password": None})
 clients, rate, is_pooled = int(sys.argv[1]), float(sys.argv[2]), "OUTLAST_POOLER" in os.environ
 worker = append.worker(
     WorkerConfig("append", folder, dsn, clients, rate_per_s=rate, prepared=not is_pooled, drain_s=1)

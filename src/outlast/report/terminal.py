@@ -165,7 +165,8 @@ def _accepted_note(run: RunReport) -> str:
 def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
     """Add the three main figures, and each other check that did not pass."""
     connections = [summary.new_connections] if run.connections or summary.downtime.is_measured else []
-    for statement in (summary.data_loss, summary.downtime, *connections, summary.split_brain):
+    statements = (summary.data_loss, summary.downtime, *connections, summary.split_brain)
+    for statement in () if run.check("experiment") and not run.faults else statements:
         verdict = statement.verdict
         if verdict is None or verdict is Verdict.PASS:
             out.field(statement.label, statement.text, "" if statement.is_measured else "dim")

@@ -63,7 +63,8 @@ from outlast.run.request import RunRequest
 from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
 from outlast.systems.remote import require_sound_route
-from outlast.workloads._programs import ProgramRun
+from outlast.workloads import WORKLOADS
+from outlast.workloads._programs import ProgramRun, RunsProgram
 from outlast.workloads.config import WorkerConfig
 
 CHECK_TIMEOUT_S: Final = 120.0
@@ -297,7 +298,14 @@ def judge_again(
         ranks = priorities(stored_nodes(document.cluster, f"the cluster of {document.name}"))
     fails_over = bool(document.notes.get("fails_over", True))
     terms = Terms(drill, model_s, len(document.plan), ranks, relink_s, fails_over=fails_over)
-    findings = [_run_until(checker, history, deadline) for checker in make_checkers(terms)]
+    checkers = make_checkers(terms)
+    if not history.programs and any(isinstance(WORKLOADS[name], RunsProgram) for name in drill.workload):
+        # Earlier releases did not record what the default checks of a program need.
+        stored = {finding["name"] for finding in document.findings}
+        checkers = tuple(
+            one for one in checkers if one.name in stored or definition_of(one.name).key in drill.checks
+        )
+    findings = [_run_until(checker, history, deadline) for checker in checkers]
     findings += unjudged_limits(drill.checks, [finding.name for finding in findings])
     findings = _in_context(findings, history, document)
     # What only the live cluster could tell is kept as it was found.

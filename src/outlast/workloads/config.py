@@ -58,6 +58,7 @@ class WorkerConfig:
         probe_dsns: The route from each machine of clients, if this worker also probes new connections.
         probe_period_s: The probe's pause after a commit.
         probe_timeout_s: The connect timeout that the user stated, or 0.
+        probe_table: Where the probe writes.
     """
 
     name: str
@@ -96,6 +97,7 @@ class WorkerConfig:
     probe_dsns: Sequence[str] = field(default_factory=list)
     probe_period_s: float = 1.0
     probe_timeout_s: float = 0.0
+    probe_table: str = "outlast_connections"
 
     @property
     def processes(self) -> int:

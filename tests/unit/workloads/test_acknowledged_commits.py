@@ -64,7 +64,8 @@ CUT = FaultRecord("net_partition", ("n1",), 0, 2 * TICK, 2 * TICK, None, True, "
         ("...wwvvvvv", {"sync": True}, Ack.UNCERTAIN),
         ("...wwcc", {"sync": True}, Ack.YES),
         ("...wwaa", {"sync": True}, Ack.YES),
-        ("...vvvvv", {"sync": True}, Ack.YES),
+        ("...vvvvv", {"sync": True}, Ack.UNCERTAIN),
+        ("...vvvvv", {"sync": True, "setting": "local"}, Ack.YES),
     ],
 )
 def test_a_discarded_commit_is_lost_only_if_it_was_acknowledged(term_of, story, facts, ack):

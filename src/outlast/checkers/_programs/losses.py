@@ -96,6 +96,8 @@ class ProgramLosses:
             },
             evidence=tuple(_loss_evidence(history, record, deadline)) if counts.lost else (),
         )
+        if finding.verdict is Verdict.UNKNOWN and not record.reports_in_batches:
+            return replace(finding, summary=f"{finding.summary}; stored_ids with acked_ids can settle this")
         if finding.verdict is not Verdict.FAIL:
             return finding
         what = f"{plural(lost, 'committed transaction')}, in {listed(list(counts.tables))}"
@@ -119,6 +121,11 @@ class ProgramLosses:
 
 def _loss_clauses(counts: CommitCounts, record: ProgramRecord) -> Iterator[str]:
     total = plural(counts.committed, "committed transaction")
+    if record.ids and counts.lost and counts.lost <= record.ids.missing <= counts.lost + counts.uncertain:
+        lost = plural(record.ids.missing, "transaction")
+        yield f"{lost} lost out of {record.ids.acked:,} acknowledged, in {listed(list(counts.tables))}"
+        yield f"missing IDs: {listed(record.ids.first_missing, record.ids.missing)}"
+        return
     if counts.lost:
         tables = listed([f"{name} ({count:,})" for name, count in counts.tables.items()])
         yield f"{plural(counts.lost, 'transaction')} lost out of {counts.committed:,} committed, in {tables}"

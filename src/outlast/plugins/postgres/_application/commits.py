@@ -113,6 +113,9 @@ class TermCommits:
             one.sample for one in own if one.is_visible and not one.has_waited and self._is_unconfirmed(one)
         }
         self._always_waits = term.commit_settings <= _WAITING_SETTINGS and len(bypasses) < _BYPASSES_MIN
+        is_early = any(one.is_visible and one.commit.lsn > self._flushed[one.sample] for one in own)
+        self.acks_before_flush = is_early or not term.commit_settings.isdisjoint({"off", "false", "no", "0"})
+        """Whether synchronous_commit was off, for the server or in the program's sessions."""
         self._cuts = [fault for fault in faults if not self._had_clients_during(fault)]
 
     @property
@@ -195,12 +198,9 @@ class TermCommits:
             if not seen.is_visible:
                 return Ack.UNCERTAIN if seen.commit.lsn <= self._term.replicated else Ack.NO
             if self._is_unconfirmed(seen):
-                if self._last_of[sample.connection].at_ns - sample.at_ns < _SHUTDOWN_NS:
-                    return Ack.NO if seen.has_waited else Ack.UNCERTAIN
-                if (
-                    seen.has_waited
-                ):  # a cancelled wait reports success with a warning; a terminated one does not
-                    return Ack.UNCERTAIN
+                # A cancelled wait reports success with a warning, and a terminated one does not.
+                is_shutdown = self._last_of[sample.connection].at_ns - sample.at_ns < _SHUTDOWN_NS
+                return Ack.NO if is_shutdown and seen.has_waited else Ack.UNCERTAIN
         is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
         return Ack.YES if is_certain else Ack.UNCERTAIN
 

@@ -35,6 +35,7 @@ XID_MASK: Final = 0xFFFFFFFF
 
 _SERVER: Final = f"""
 SELECT current_setting('data_directory'), pg_size_bytes(current_setting('wal_segment_size')),
+       (pg_control_system()).system_identifier,
        ARRAY(SELECT lower(split_part(one, '=', 2)) FROM pg_db_role_setting, unnest(setconfig) one
              WHERE one LIKE 'synchronous_commit=%') || lower(coalesce(({COMMIT_SETTING}), 'on'))
 """
@@ -107,6 +108,7 @@ class Term:
     samples: list[PrimarySample] = field(default_factory=list)
     is_complete: bool = False
     replicated: int = 0
+    may_have_crashed: bool = False
 
 
 @dataclass
@@ -137,6 +139,7 @@ class PrimarySampler:
 
     async def sample(self, node: str) -> None:
         """Sample a server until cancelled."""
+        server = self._servers[node]
         while True:
             try:
                 connection = await self._cluster.connect(node, timeout_s=scaled(_TIMEOUT_S))
@@ -145,7 +148,11 @@ class PrimarySampler:
                     await self._sample_on(node, connection)
             except (psycopg.Error, OSError) as error:
                 self.last_error = f"{node}: {str(error).strip()}"
-            self._servers[node].is_connected = False
+                # FATAL 57P01 comes from a clean shutdown, and also when only the postmaster has died.
+                is_clean = isinstance(error, psycopg.errors.AdminShutdown) and "postmaster" not in str(error)
+                if server.is_connected and server.term is not None and not is_clean:
+                    server.term.may_have_crashed = True
+            server.is_connected = False
             await asyncio.sleep(_STANDBY_INTERVAL_S)
 
     async def _sample_on(self, node: str, connection: Connection) -> None:
@@ -156,9 +163,11 @@ class PrimarySampler:
             connection.execute("SET plan_cache_mode = force_generic_plan; SET jit = off"),
             timeout_s,
         )
-        ((data, segment_bytes, settings),) = await fetch_within(connection, _SERVER, timeout_s)
+        ((data, segment_bytes, system_id, settings),) = await fetch_within(connection, _SERVER, timeout_s)
         local_path = getattr(self._cluster, "_local_path", lambda _, path: path)
-        self.directories[node] = WalDirectory(local_path(node, Path(data, "pg_wal")), segment_bytes)
+        self.directories[node] = WalDirectory(
+            local_path(node, Path(data, "pg_wal")), segment_bytes, system_id
+        )
         server.commit_settings.update(settings)
         server.connections += 1
         server.is_connected = True
@@ -204,14 +213,14 @@ class PrimarySampler:
     def _term_of(self, node: str, sample: PrimarySample) -> Term:
         server, source = self._servers[node], self.directories[node]
         term, start = server.term, sample.flushed
-        if term is not None and term.wal.timeline == sample.timeline:
+        if term is not None and (term.wal.source, term.wal.timeline) == (source, sample.timeline):
             if term.samples[-1].connection == sample.connection:
                 return term
             # A server that lost unsynced WAL writes over the same positions.
             start = term.wal.shared_until(partial(source.read, sample.timeline), 0, skip_missing=True)
             if start == term.wal.end and sample.flushed >= term.samples[-1].flushed:
                 return term
-        elif self.terms:
+        elif self.terms and self.terms[-1].wal.source.system_id == source.system_id:
             if term is not None:
                 self._copy_rest(term)
             is_new = sample.timeline > self.terms[0].wal.timeline

@@ -271,8 +271,6 @@ class ProgramSession:
         ):
             if names:
                 yield f"the program's writes to the {kind} table{'s' * (len(names) > 1)} {joined(sorted(names))}"
-        if any(term.commit_settings & {"off", "false", "no", "0"} for term in self._watch.sampler.terms):
-            yield "commits that synchronous_commit=off kept out of the WAL"
 
     def _connection(self) -> str:
         """Return what Outlast added to the program's own connection handling."""

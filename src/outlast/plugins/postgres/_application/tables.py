@@ -93,7 +93,11 @@ class Tables:
             async with await cluster.connect(node, database=database, timeout_s=timeout_s) as connection:
                 rows = await fetch_within(connection, _TABLES, timeout_s)
             for file, schema, table, is_foreign, is_unlogged in rows:
-                name = table if schema == "public" else f"{schema}.{table}"
+                name = (
+                    table
+                    if schema == "public" or table in (_PROBE_TABLE, *self._others, *self._only)
+                    else f"{schema}.{table}"
+                )
                 if database != self._database and not _BACKGROUND.fullmatch(name):
                     name += f" (database {database})"
                 self._names[oid, file] = name

@@ -26,6 +26,7 @@ class WalDirectory:
 
     path: Path
     segment_bytes: int
+    system_id: int = 0
 
     def read(self, timeline: int, lsn: int, size: int = PAGE_BYTES) -> bytes:
         """Return up to size bytes from one file, or none if it cannot be read."""

@@ -128,10 +128,17 @@ class CommitWatch:
         for term in self.sampler.terms:
             commits = TermCommits(term, written, history.faults)
             end = term.wal.end
-            if final is not None and final.timeline_starts and final.primary in self.sampler.directories:
-                end = surviving_end(term, final, self.sampler.directories[final.primary])
-            else:
+            survivor = self.sampler.directories.get(final.primary) if final else None
+            if final is None or survivor is None or not final.timeline_starts:
                 gaps.append("the data could not be read back after the run")
+            elif survivor.system_id != term.wal.source.system_id:
+                gaps.append("the WAL does not show what survived a major upgrade")
+            else:
+                end = surviving_end(term, final, survivor)
+            if commits.acks_before_flush and term.may_have_crashed:
+                gaps.append(
+                    f"synchronous_commit was off, so the last commits before {term.node} failed left no record"
+                )
             transactions += commits.transactions(end)
             if commits.may_lack_commits:
                 gaps.append(

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
+from outlast.errors import ClusterError
 from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 
@@ -62,6 +64,22 @@ class ApplicationWorkload(ProgramWorkload):
             argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         clients = CLIENTS * (1 + len(self._settings(spec.params).processes))
         return [replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))]
+
+    async def _with_connection_probe(
+        self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
+    ) -> WorkerConfig:
+        """Move the probe's table to a schema of its own: Flyway and Prisma refuse to migrate one that is not empty."""
+        from outlast.plugins.postgres.clients.sql_load import create_tables
+        from outlast.systems.safety import ConfinesLoad
+
+        config = await ProgramWorkload._with_connection_probe(self, context, spec, writers)
+        if not isinstance(context.cluster, ConfinesLoad):
+            table = config.probe_table
+            move = f"CREATE SCHEMA IF NOT EXISTS outlast; DROP TABLE IF EXISTS outlast.{table}; "
+            with contextlib.suppress(ClusterError):  # the application's user may not create schemas
+                await create_tables(self, context.cluster, [f"{move}ALTER TABLE {table} SET SCHEMA outlast"])
+                return replace(config, probe_table=f"outlast.{table}")
+        return config
 
     def _program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]

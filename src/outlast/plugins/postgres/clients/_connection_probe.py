@@ -35,7 +35,7 @@ SETUP: Final = (
     "DROP TABLE IF EXISTS outlast_connections",
     "CREATE TABLE outlast_connections (id bigint PRIMARY KEY)",
 )
-_INSERT: Final = b"INSERT INTO outlast_connections SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1)"
+_INSERT: Final = b"INSERT INTO %s SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1)"
 """A backend that waits for a synchronous standby outlives its client. It keeps this lock, so that later attempts return
 at once instead of using up the server's connection slots."""
 _WITHOUT_TABLE: Final = b"SELECT txid_current()"
@@ -107,6 +107,7 @@ class _Probe:
         self._period_ns = int(config.probe_period_s * NS_PER_S)
         self._login_ns = int(config.probe_timeout_s * NS_PER_S) or NEVER
         self._open: list[_Attempt] = []
+        self._table = config.probe_table.encode()
         self._has_table = True
         self._has_committed = False
         """Whether there was a commit since the newest attempt began."""
@@ -181,7 +182,7 @@ class _Probe:
             session.events = select.POLLIN if status == pq.PollingStatus.READING else select.POLLOUT
 
     def _send(self, session: _Session) -> None:
-        session.statement = _INSERT % now_ns() if self._has_table else _WITHOUT_TABLE
+        session.statement = _INSERT % (self._table, now_ns()) if self._has_table else _WITHOUT_TABLE
         session.events, session.result = select.POLLIN, None
         session.pgconn.send_query(session.statement)
 
