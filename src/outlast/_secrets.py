@@ -135,7 +135,9 @@ class _Redactor:
     def _named(self, match: re.Match[str]) -> str:
         mark = match["nested"] or match["quote"] or ""
         self.found.append(match[0].removeprefix(match["lead"] + mark).removesuffix(mark))
-        return f"{match['lead']}{mark}{HIDDEN}{mark}"
+        is_in_mapping = not mark and ":" in match["lead"] and "={" in match.string[: match.start()]
+        end = match[0][len(match[0].rstrip(",}")) :] if is_in_mapping else mark
+        return f"{match['lead']}{mark}{HIDDEN}{end}"
 
     def _shaped(self, match: re.Match[str]) -> str:
         lead = match["lead"] or match["user"] or match["hook"] or ""

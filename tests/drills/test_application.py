@@ -116,6 +116,7 @@ async def test_a_program_that_never_connects_is_invalid_and_quoted(run):
     )
     assert (result.verdict, result.history.faults) == ("invalid", ())
     assert summarize(result.report()).headline.endswith("Its output ends with:\nOK: liveness probe")
+    assert outlast("check", str(result.folder)).code == 2
 
 
 async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):

@@ -36,8 +36,7 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "drill": (
         "drill primary-power-off --profile fast",
-        "drill primary-partition --set sync=off -- python my_load.py",
-        "drill primary-partition --system cluster.yaml --junit verdict.xml",
+        "drill primary-partition --system cluster.yaml --junit verdict.xml -- python my_load.py",
     ),
     "suite": ("suite failover --junit verdicts.xml", "suite checklist --system streaming"),
     "chaos": ("chaos --duration 60 --seed 7", "chaos primary-failure"),

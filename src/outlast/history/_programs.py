@@ -15,7 +15,12 @@ UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
 
 HEADLINE: Final = "headline"
 """In the details of a finding's first evidence: its result as one sentence about the program."""
-PROGRAM_CAUSES: Final = ("program-slow-to-recover", "program-exited", "program-sql-check")
+PROGRAM_CAUSES: Final = (
+    "program-slow-to-recover",
+    "program-exited",
+    "program-sql-check",
+    "program-skips-standby",
+)
 """Causes that lie in the program. Its checks name them, and the servers' logs cannot add to that."""
 
 
@@ -56,6 +61,7 @@ class ProgramRecord:
         reports_in_batches: Whether it reports its operations only once a second.
         tables: Each combination of tables that one of its transactions wrote.
         unrecorded: Transactions that had finished, but were not in the WAL when a server crashed.
+        skips_standby: Whether its own sessions turned off the wait for a synchronous standby.
         gaps: Why commits may be missing from the history.
         unchecked: The writes that the method cannot see.
         writable_ns: The times of the connection probe's commits that survived.
@@ -69,6 +75,7 @@ class ProgramRecord:
     reports_in_batches: bool = False
     tables: tuple[tuple[str, ...], ...] = ()
     unrecorded: int = 0
+    skips_standby: bool = False
     gaps: tuple[str, ...] = ()
     unchecked: tuple[str, ...] = ()
     writable_ns: tuple[int, ...] = ()

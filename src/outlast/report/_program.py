@@ -6,9 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import numpy as np
+
 from outlast.checkers._programs.downtime import RECOVERED_AFTER, RECOVERY
-from outlast.checkers._programs.losses import CommitCounts
-from outlast.history._programs import OUTPUT_FILE
+from outlast.checkers._programs.losses import CommitCounts, listed
+from outlast.history._programs import OUTPUT_FILE, ProgramRecord, commit_function
 from outlast.history.documents import Documented
 from outlast.history.history import History
 from outlast.history.wording import joined
@@ -28,6 +30,7 @@ class ProgramReport(Documented):
     recovered_after_cluster_s: float | None
     connection: str
     output: str
+    started_late: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -47,10 +50,26 @@ class ProgramReport(Documented):
             late_s if isinstance(late_s, int | float) else None,
             "; ".join(record.connection for record in history.programs),
             str(store / OUTPUT_FILE),
+            tuple(table for record in history.programs for table in _started_late(history, record)),
         )
 
     @property
     def notes(self) -> list[tuple[str, str]]:
         """What a reader needs beside the figures, with labels."""
         notes = [("Not checked", joined(self.unchecked))] if self.unchecked else []
+        if self.started_late:
+            notes.append(
+                (
+                    "Not tested",
+                    f"the writes to {listed(self.started_late)}, which began only after the last fault",
+                )
+            )
         return [*notes, ("Client settings", self.connection)]
+
+
+def _started_late(history: History, record: ProgramRecord) -> list[str]:
+    if not history.faults:
+        return []
+    ops, fault_ns = history.ops, max(fault.started_ns for fault in history.faults)
+    keys = np.unique(ops.key[ops.f_is(commit_function(record.workload)) & (ops.invoke_ns < fault_ns)])
+    return sorted(set[str]().union(*record.tables).difference(*(record.tables[key] for key in keys)))

@@ -283,6 +283,8 @@ def judge_again(
         deadline: Monotonic ns, for all checkers together. Without one, each has CHECK_TIMEOUT_S.
         warn: Is given a line for each workload or check that is no longer installed.
     """
+    if document.notes.get("model_s") is None:  # it ended before it could be checked
+        return document
     if lacking := not_installed(drill):
         warn(
             f"not installed: {', '.join(lacking)}; showing the stored verdict without checking the run again"

@@ -78,6 +78,7 @@ STEP_DOWN_NS: Final = NS_PER_S
 OUTLAST_S: Final = 2.0
 """How much longer than the longest outage that is allowed a load waits for the end of one."""
 ACK_POLL_S: Final = 0.05
+_HOLD_MARGIN_S: Final = 5.0
 
 
 async def outlast_outage(
@@ -153,7 +154,9 @@ class _DrillDriver(RunDriver):
             kind = adapted(self._injector(step.fault), subject.cluster)
             await kind.set_up(subject.cluster, step.on, step.params)
         self._say("starting the workload")
-        subject.load._has_faults = bool(subject.prepared.plan) or not isinstance(self._nemesis, Nemesis)
+        if isinstance(self._nemesis, Nemesis):
+            subject.load._first_fault_s = min((step.at_s for step in subject.prepared.plan), default=None)
+            self._nemesis._hold = self._programs_recovered
         start_ns = await subject.load.start(drill.workloads(), drill.level, subject.prepared.route)
         self._end_ns = start_ns + int(drill.duration_s * NS_PER_S)
         self._nemesis.begin(start_ns)
@@ -173,6 +176,19 @@ class _DrillDriver(RunDriver):
             subject.cluster.model.outage_s,
             subject.watch,
         )
+
+    async def _programs_recovered(self, fault: FaultRecord) -> None:
+        """Wait for the user's programs after a failover: a host that returns would reset the connections that hang."""
+        load, failover_ns = self._subject.load, now_ns()
+        outages = (one for outer in self._subject.prepared.checkers for one in innermost(outer))
+        limit_s = max((one.limit or 0 for one in outages if isinstance(one, Outage)), default=0)
+        while any(program.last_ack_ns() < failover_ns for program in load._programs.values()):
+            is_cluster_down = load._connections and load._connections.refreshed().failing_since_ns
+            if seconds_between(fault.at_ns, now_ns()) > limit_s + _HOLD_MARGIN_S or (
+                is_cluster_down and seconds_between(failover_ns, now_ns()) > _HOLD_MARGIN_S
+            ):
+                return
+            await asyncio.sleep(4 * ACK_POLL_S)
 
     async def stop_load(self) -> None:
         await self._subject.load.stop()

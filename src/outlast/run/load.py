@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
+import math
 import os
 import signal
 import sys
@@ -71,7 +72,7 @@ class Load:
         self._companions: list[Companion] = []
         self._connections: ConnectionWatch | None = None
         self._programs: dict[str, ProgramRun] = {}
-        self._has_faults = True
+        self._first_fault_s: float | None = math.inf
         self.routed: list[WorkerConfig] = []
         """The first worker's configuration of each workload, for the final read."""
 
@@ -107,7 +108,7 @@ class Load:
             await self._start_workload(context, spec, level, workloads)
         await self._first_acks(host)
         for program in self._programs.values():
-            await program.wait_until_working(has_faults=self._has_faults)
+            await program.wait_until_working(self._first_fault_s)
         await self._probes_connected()
         return now_ns()
 

@@ -60,6 +60,8 @@ class Nemesis(Injections):
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
         self._delays: dict[int, asyncio.Task[int]] = {}
+        self._hold: Callable[[FaultRecord], Awaitable[None]] | None = None
+        """Delays the healing of the last fault beyond its failover."""
 
     async def run(
         self,
@@ -143,6 +145,8 @@ class Nemesis(Injections):
             deadline = max(allowed_ns, min(end_ns, done + self._patience_ns()))
             self._failovers.append(asyncio.create_task(self._failed_over(opened.injection.targets, deadline)))
             await self._failovers[-1]
+            if self._hold and step is self._plan[-1]:
+                await self._hold(self.records[opened.place])
         else:
             await asyncio.sleep(seconds_until(done + int(float(step.heal) * NS_PER_S)))
         while now_ns() < end_ns:  # later, run() heals it

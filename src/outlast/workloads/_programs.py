@@ -28,8 +28,11 @@ class ProgramRun(Protocol):
     async def start(self) -> None:
         """Prepare for the worker's start. Raises ProgramNotStartedError and ConfigError."""
 
-    async def wait_until_working(self, *, has_faults: bool) -> None:
-        """Return when the timeline may begin. Raises ProgramNotStartedError."""
+    async def wait_until_working(self, first_fault_s: float | None) -> None:
+        """Return when the timeline may begin. Raises ProgramNotStartedError.
+
+        first_fault_s: its time in the timeline; infinite if that is not known, and None without faults.
+        """
 
     def last_ack_ns(self) -> int:
         """Return when the program last did successful work."""

@@ -68,7 +68,8 @@ def test_a_pass_needs_every_commit_accounted_for(transactions, record, limit, ve
         (BEFORE + commits(19, 30), "fail", 14, "recovered 9.0 s later than the cluster"),
         (BEFORE + LOST, "fail", 25, "your program never recovered"),
         (SOUND + commits(0, 5, "jobs"), "fail", 25, "writes to jobs never recovered"),
-        (SOUND + commits(0, 1, "seeds"), "pass", 5, "within 1 s"),
+        (SOUND + commits(0, 5, "jobs")[::10], "fail", 25, "writes to jobs never recovered"),
+        (SOUND + commits(0, 4, "backfill"), "pass", 5, "within 1 s"),
         (commits(-1, 0) + commits(12, 30), "invalid", None, "had committed nothing for 5.0 s"),
     ],
 )

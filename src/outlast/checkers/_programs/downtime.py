@@ -31,7 +31,8 @@ _IDLE_NS: Final = 3 * NS_PER_S
 _PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
 """A longer pause between the connection probe's commits is downtime of the cluster."""
 _SAME_TIME_S: Final = 1.0
-_STEADY_COMMITS: Final = 5
+_STEADY_COMMITS: Final = 4
+_STEADY_NS: Final = 10 * NS_PER_S
 _ADVICE: Final = (
     "Reconnect after a connection error, and set connect_timeout, tcp_user_timeout and TCP keepalives, so that the "
     "program does not wait for a server that is gone."
@@ -71,8 +72,11 @@ class ProgramOutage(Outage):
             tables = list(stalled)
         verdict = worst(one.finding.verdict for one in gaps)
         gap = max(gaps, key=lambda one: (one.finding.verdict is verdict, one.end_ns - one.start_ns))
-        finding = self._described(history, record, gap, tables)
-        pause_s = _pause_ns(work_ns) / NS_PER_S
+        # Each fault can account for two long pauses. A further one is the program's own, as between bursts.
+        pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
+        pause_s = max(_pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults)) / NS_PER_S
+        is_own_pause = gap.ended and pause_s > max(_SAME_TIME_S, 0.9 * (gap.end_ns - gap.start_ns) / NS_PER_S)
+        finding = gap.finding if is_own_pause else self._described(history, record, gap, tables)
         over_s = (gap.end_ns - gap.start_ns) / NS_PER_S - (self.limit or 0)
         if verdict is Verdict.FAIL and gap.ended and pause_s > max(over_s, _SAME_TIME_S):
             summary = f"{finding.summary}; that may include its usual pause of {rounded_seconds(pause_s)}"
@@ -107,7 +111,7 @@ class ProgramOutage(Outage):
             )
             if overall.ended and _is_steady(history, times := ops.complete_ns[served]):
                 gap = self._gap(history, function, served)
-                margin_ns = max(_IDLE_NS, 10 * _pause_ns(np.sort(times)))
+                margin_ns = max(_IDLE_NS, 5 * _pause_ns(np.sort(times)))
                 is_of_fault = any(abs(gap.start_ns - one.started_ns) < _IDLE_NS for one in history.faults)
                 is_longer = gap.end_ns - gap.start_ns > overall.end_ns - overall.start_ns + margin_ns
                 if is_longer and (is_of_fault or abs(gap.start_ns - overall.start_ns) < _IDLE_NS):
@@ -159,7 +163,7 @@ class ProgramOutage(Outage):
 
 
 def _pause_ns(times_ns: I64) -> int:
-    """Return the pause that a program makes again and again, also between bursts: the third longest, at most."""
+    """Return a program's usual pause: the 90th percentile, and at most the third longest."""
     pauses = np.sort(np.diff(times_ns))
     return int(pauses[min(len(pauses) * 9 // 10, max(0, len(pauses) - 3))]) if len(pauses) else 0
 
@@ -167,11 +171,12 @@ def _pause_ns(times_ns: I64) -> int:
 def _is_steady(history: History, times_ns: I64) -> bool:
     """Return whether these commits went on without a long pause up to the first fault."""
     fault_ns = min((fault.started_ns for fault in history.faults), default=0)
-    before = np.sort(times_ns[(times_ns >= history.start_ns) & (times_ns < fault_ns)])
+    before = np.sort(times_ns[(times_ns >= fault_ns - _STEADY_NS) & (times_ns < fault_ns)])
     if len(before) < _STEADY_COMMITS:
         return False
-    longest_ns = int(np.diff(before, append=fault_ns).max())
-    return fault_ns - int(before[0]) > max(NS_PER_S, 3 * longest_ns)
+    longest_ns, lasted_ns = int(np.diff(before).max()), fault_ns - int(before[0])
+    has_stopped = fault_ns - int(before[-1]) > 2 * longest_ns + NS_PER_S // 5
+    return not has_stopped and lasted_ns > max(NS_PER_S, 2.5 * longest_ns)
 
 
 def _exit_ns(history: History) -> int | None:

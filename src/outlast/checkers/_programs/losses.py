@@ -21,6 +21,11 @@ from outlast.history.history import History
 from outlast.history.wording import joined, plural
 
 _TABLES_MAX: Final = 5
+_SKIPS_STANDBY: Final = Cause(
+    "program-skips-standby",
+    "The cluster had a synchronous standby, but your program's commits did not wait for it.",
+    remedy="Look for synchronous_commit in the program and its connection options, and leave it on for these tables.",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +105,8 @@ class ProgramLosses:
             return replace(finding, summary=f"{finding.summary}; stored_ids with acked_ids can settle this")
         if finding.verdict is not Verdict.FAIL:
             return finding
+        if record.skips_standby:
+            finding = replace(finding, cause=_SKIPS_STANDBY)
         what = f"{plural(lost, 'committed transaction')}, in {listed(list(counts.tables))}"
         if lost > counts.lost + counts.uncertain or not counts.lost:
             what = f"{plural(lost, 'acknowledged ID')}: {listed(ids.first_missing, lost)}"
@@ -210,7 +217,7 @@ class SqlChecks:
 
     def _results(self, record: ProgramRecord) -> Iterator[tuple[Verdict, str]]:
         if (ids := record.ids) is not None:
-            if ids.error or not (ids.stored or ids.acked):
+            if (ids.error and not ids.duplicated) or not (ids.stored or ids.acked):
                 yield Verdict.UNKNOWN, f"the query stored_ids failed: {ids.error or 'it returned no rows'}"
             elif ids.duplicated:
                 which = listed(ids.first_duplicated, ids.duplicated)

@@ -54,7 +54,12 @@ def program_overrides(name: str, program: Sequence[str], setup: Sequence[str]) -
     if not isinstance(written, dict) or not written.get("command"):
         # With her PATH unchanged, "python" is the one that her shell would run.
         env = {"PATH": "$PATH"} if shutil.which(program[0]) else {}
-        settings["workload"] = {"command": {"env": env}}
+        replaced = written.get("pgbench") if isinstance(written, dict) else None
+        given = replaced if isinstance(replaced, dict) else {}
+        kept = {
+            key: given[key] for key in ("setup", "start_timeout", "stored_ids", "invariants") if key in given
+        }
+        settings["workload"] = {"command": {"env": env, **kept}}
     settings["workload.command.argv"] = list(program)
     if setup:
         settings["workload.command.setup"] = [["sh", "-c", command] for command in setup]

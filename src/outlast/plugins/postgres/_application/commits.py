@@ -113,6 +113,8 @@ class TermCommits:
             one.sample for one in own if one.is_visible and not one.has_waited and self._is_unconfirmed(one)
         }
         self._always_waits = term.commit_settings <= _WAITING_SETTINGS and len(bypasses) < _BYPASSES_MIN
+        self.skips_standby = term.commit_settings <= _WAITING_SETTINGS and not self._always_waits
+        """Whether the program's sessions did not wait for a standby, although the server's settings ask for that."""
         is_early = any(one.is_visible and one.commit.lsn > self._flushed[one.sample] for one in own)
         self.acks_before_flush = is_early or not term.commit_settings.isdisjoint({"off", "false", "no", "0"})
         """Whether synchronous_commit was off, for the server or in the program's sessions."""

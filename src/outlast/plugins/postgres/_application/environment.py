@@ -53,10 +53,13 @@ def search_path(settings: ProgramSettings) -> str:
 
 def check_runnable(workload: str, settings: ProgramSettings) -> None:
     """Raise ConfigError for a program or a variable that does not exist."""
-    commands = [("setup", one) for one in settings.setup[:1]]
-    if not settings.setup:  # which may build the others
-        commands = [("argv", tuple(settings.argv))]
-        commands += [(f"processes.{name}", one) for name, one in settings.processes.items()]
+    commands = [("argv", tuple(settings.argv))]
+    commands += [(f"processes.{name}", one) for name, one in settings.processes.items()]
+    if settings.setup:  # it may build a program that is given by its path
+        commands = [
+            ("setup", settings.setup[0]),
+            *(one for one in commands if one[1] and "/" not in one[1][0]),
+        ]
     for key, argv in commands:
         if argv and argv[0] not in CLIENT_PROGRAMS and not shutil.which(argv[0], path=search_path(settings)):
             raise ConfigError(

@@ -40,6 +40,7 @@ def with_commits(
         has_connected=record.has_connected or reports or bool(own),
         tables=tuple(keys),
         unrecorded=measured.unrecorded,
+        skips_standby=measured.skips_standby,
         gaps=tuple(measured.gaps),
         writable_ns=tuple(sorted(one.ended_ns for one in probes if one.survived and one.ack is Ack.YES)),
     )

@@ -25,7 +25,7 @@ from outlast.history.op import Ops, Outcome
 from outlast.history.reading import read_recent, recordings
 from outlast.history.wording import joined
 from outlast.hosts.base import Program
-from outlast.pace import scaled, scaled_deadline_ns
+from outlast.pace import scaled
 from outlast.plugins.postgres._application import environment, sql_checks, worker
 from outlast.plugins.postgres._application.recorded import attempts, with_commits
 from outlast.plugins.postgres._application.settings import ProgramSettings
@@ -43,11 +43,12 @@ from outlast.workloads.base import LoadContext
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
 
 _SETUP_TIMEOUT_S: Final = 1800.0
+_START_TIMEOUT_S: Final = 60.0
 _CATCH_UP_S: Final = 120.0
 _POLL_S: Final = 0.1
 _QUOTED_LINES: Final = 12
 _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
-_STEADY_INTERVALS: Final = 4
+_STEADY_INTERVALS: Final = 3
 _STEADY_NS: Final = 5 * NS_PER_S
 """A table that is written in so many intervals this soon after the start is waited for after a fault."""
 
@@ -125,10 +126,10 @@ class ProgramSession:
             raise self._not_started(f"the set-up failed with exit code {code}")
         await wait_until_whole(self._cluster, _CATCH_UP_S, frozenset())
 
-    async def wait_until_working(self, *, has_faults: bool) -> None:
+    async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Wait for an acknowledged operation, or for commits at two moments: a single one may be part of start-up."""
-        timeout_s, watch = self._settings.start_timeout, self._watch
-        deadline = scaled_deadline_ns(timeout_s)
+        timeout_s, watch = self._settings.start_timeout or scaled(_START_TIMEOUT_S), self._watch
+        deadline = now_ns() + timeout_s * NS_PER_S
         while True:
             ops = self._recent_ops()
             moments = {at_ns for times in self._work_ns() for at_ns in times[:2]}
@@ -136,8 +137,14 @@ class ProgramSession:
             failure = next(filter(None, map(ops.error_text, ends)), None)
             has_ended = len(ends) > len(self._settings.processes)
             is_connected = watch is None or watch.sampler.has_seen_session
-            if len(moments) > 1 or self._reported_ns(ops) or (not has_faults and (is_connected or ends)):
+            if (
+                len(moments) > 1
+                or self._reported_ns(ops)
+                or (first_fault_s is None and (is_connected or ends))
+            ):
                 self._started_ns = now_ns()
+                if first_fault_s is not None and moments:  # long enough to show which tables it keeps writing
+                    await asyncio.sleep(max(0, _STEADY_NS / NS_PER_S - first_fault_s))
                 return
             if failure or has_ended:
                 how = f" ({failure.partition(': ')[0]})" if failure else ""
@@ -150,7 +157,7 @@ class ProgramSession:
                 )
                 what = what if moments or is_connected else "was not seen to connect or commit"
                 raise self._not_started(
-                    f"your program {what if watch else 'reported no operation'} within {scaled(timeout_s):.0f} s "
+                    f"your program {what if watch else 'reported no operation'} within {timeout_s:.0f} s "
                     f"(workload.{self._config.workload}.start_timeout)"
                 )
             await asyncio.sleep(_POLL_S)

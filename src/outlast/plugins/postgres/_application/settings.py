@@ -130,7 +130,7 @@ class ProgramSettings:
     restart: bool = False
     env: Mapping[str, str] = field(default_factory=dict)
     setup: Sequence[Command] = ()
-    start_timeout: float = 60.0
+    start_timeout: float | None = None
     stored_ids: str = ""
     acked_ids: str = ""
     invariants: Mapping[str, str] = field(default_factory=dict)

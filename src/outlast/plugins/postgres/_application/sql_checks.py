@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection
+from dataclasses import replace
 from typing import Final
 
 import psycopg
@@ -65,8 +66,18 @@ async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection
         return IdComparison(error=_reason(error))
     missing = [one for one in acked if one not in stored]
     repeated = [one for one, count in stored.items() if count > 1]
-    examples = tuple(missing[:_EXAMPLES_MAX]), tuple(repeated[:_EXAMPLES_MAX])
-    return IdComparison(len(stored), len(acked), len(missing), len(repeated), *examples)
+    found = IdComparison(
+        len(stored), duplicated=len(repeated), first_duplicated=tuple(repeated[:_EXAMPLES_MAX])
+    )
+    if stored and missing and len(missing) == len(acked):
+        example = next(iter(stored))
+        return replace(
+            found,
+            error=f"it returns IDs such as {example!r}, but no acknowledged one, such as {missing[0]!r}",
+        )
+    return replace(
+        found, acked=len(acked), missing=len(missing), first_missing=tuple(missing[:_EXAMPLES_MAX])
+    )
 
 
 async def check_invariant(cluster: Cluster, node: str, name: str, query: str) -> Invariant:

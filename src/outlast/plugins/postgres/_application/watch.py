@@ -34,11 +34,12 @@ _STOP_NS: Final = 1_000_000_000
 
 
 class Measured(NamedTuple):
-    """All commits. unrecorded: see ``TermCommits``. gaps: why some may be missing."""
+    """All commits. unrecorded, skips_standby: see ``TermCommits``. gaps: why some may be missing."""
 
     transactions: list[Transaction]
     unrecorded: int
     gaps: list[str]
+    skips_standby: bool = False
 
 
 class CommitWatch:
@@ -125,8 +126,10 @@ class CommitWatch:
     def _decode(self, history: History, gaps: list[str]) -> Measured:
         transactions: list[Transaction] = []
         final, written, unrecorded = history.final, cache(self.tables.written), 0
+        skips_standby = False
         for term in self.sampler.terms:
             commits = TermCommits(term, written, history.faults)
+            skips_standby |= commits.skips_standby
             end = term.wal.end
             survivor = self.sampler.directories.get(final.primary) if final else None
             if final is None or survivor is None or not final.timeline_starts:
@@ -146,7 +149,7 @@ class CommitWatch:
                 )
             elif term.is_complete:
                 unrecorded += commits.unrecorded(self._stopped_ns - _STOP_NS)
-        return Measured(transactions, unrecorded, list(dict.fromkeys(gaps)))
+        return Measured(transactions, unrecorded, list(dict.fromkeys(gaps)), skips_standby)
 
     async def _refresh(self, node: str) -> str:
         try:

@@ -149,7 +149,7 @@ class ProgramWorker:
                 start_new_session=True,
             )
         except OSError as error:
-            return 127, f"{error.filename or self._config.argv[0]}: {error.strerror}"
+            return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
         if not self._in_kit:  # the kit's load begins only when each program has placed an order
             self._note(_LIFE, STARTED, Outcome.OK, "")
         assert process.stdout is not None
