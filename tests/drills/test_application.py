@@ -101,7 +101,8 @@ def test_a_partition_loses_commits_only_without_a_synchronous_standby(tmp_path, 
     assert done.code == 1 and done.json["acked_lost"] == found["lost_by_table"]["orders"] > 0
     assert ("procrastinate_jobs" in found["lost_by_table"]) == (program == "django")
     assert (
-        f"Your program lost {found['lost']} committed transaction" in outlast("check", done.json["store"]).out
+        f"Your program lost {found['lost']} committed transaction"
+        in outlast("report", done.json["store"]).out
     )
 
 
