@@ -135,7 +135,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.ha_run_destructive = True
         _warn_of_old_name("--run-destructive", "--ha-run-destructive")
     try:
-        wants_django = config.getini("ha_django")
+        wants_django = config.getini("ha_django") is True
     except (TypeError, ValueError) as error:
         raise pytest.UsageError(f"ha_django must be true or false: {error}") from error
     if wants_django or _has_django_fixture(config):
