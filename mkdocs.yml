@@ -1,9 +1,7 @@
 # The documentation as a site, made by `make docs`: the pages in docs/, and the reference that tools/docs_site.py generates.
 # Zensical reads the format of MkDocs.
 site_name: Outlast
-site_description: Outlast proves that a database cluster survives.
-repo_url: https://github.com/outlast-project/outlast
-edit_uri: ""
+site_description: Outlast tests whether a PostgreSQL cluster survives failures.
 docs_dir: build/docs
 site_dir: build/site
 theme:

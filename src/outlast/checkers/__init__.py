@@ -1,1 +1,1 @@
-"""Judgement: pure functions from a history to findings. Nothing here touches a running system."""
+"""Checkers: pure functions from a history to findings. They never touch a running system."""

@@ -1,1 +1,1 @@
-"""The command line: thin over the rooms below."""
+"""The command-line interface."""

@@ -1,1 +1,1 @@
-"""One file a fault: what it does, its proof that it bit, and how it is undone."""
+"""Faults. Each module injects, verifies and heals one fault."""

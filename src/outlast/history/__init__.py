@@ -1,1 +1,1 @@
-"""What happened in a run: every client operation, every fault, every observation, the final read."""
+"""The record of a run: client operations, faults, observations and the final read."""

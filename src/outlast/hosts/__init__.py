@@ -1,1 +1,1 @@
-"""Labs and hosts: isolated machines on one machine."""
+"""Labs and their isolated hosts, which all run on one machine."""

@@ -1,8 +1,7 @@
-"""What can happen to packets between hosts: said as rules, made of kernel parts, measured by probes.
+"""Applies network faults between hosts in the kernel, and verifies them with probes.
 
-    Net (what faults call) ──▶ rules ──▶ ruleset, queues, classes ──▶ netlink ──▶ kernel
-                                                    probe ◀── two hosts' namespaces
+    Net (called by faults) ──▶ rules ──▶ ruleset, queues, classes ──▶ netlink ──▶ kernel
 
-`base` holds the words. `ruleset` turns rules into nftables messages and is pure, as is `nft` below it. A lab keeps the
-rules in its wires process (see hosts), so they outlive the tool, and a host that is switched off.
+`base` defines the types. `ruleset` and `nft` turn rules into nftables messages without I/O. The lab's wires process
+(see hosts) keeps the rules, so they remain when the command exits or a host is powered off.
 """

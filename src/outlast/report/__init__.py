@@ -1,1 +1,1 @@
-"""What a run says: findings, terminal, JSON, JUnit, HTML."""
+"""Reports of a run, for the terminal and as JSON, JUnit XML and HTML."""

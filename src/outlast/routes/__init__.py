@@ -1,1 +1,1 @@
-"""How clients find the primary: libpq's own list of hosts, HAProxy, PgBouncer, a system's own balancer."""
+"""The interface of routes, which connect clients to the primary directly or through a proxy."""

@@ -1,1 +1,1 @@
-"""Runs an experiment: the only place that starts tasks."""
+"""Runs one drill: starts the workload, injects the faults, and checks the recorded history."""

@@ -1,1 +1,1 @@
-"""Systems that can be put on hosts: databases, their managers, consensus stores."""
+"""The interfaces of systems under test: databases, their managers and consensus stores."""

@@ -1,1 +1,1 @@
-"""What tests and benchmarks share with the product: fakes, and histories made to a recipe."""
+"""Fakes and generated histories for tests and benchmarks. The wheel does not include them."""

@@ -1,1 +1,1 @@
-"""The page from which a cluster is watched and broken, and the API under it. It does what the command line does."""
+"""The web interface and its REST API, for watching clusters and injecting faults."""

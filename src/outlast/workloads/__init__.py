@@ -1,4 +1,4 @@
-"""What clients do to a cluster, and the worker processes that do it."""
+"""Workloads, and the worker processes that run them against a cluster."""
 
 from typing import Any
 

@@ -1,1 +1,1 @@
-"""What operators use: health, status, metrics, membership; and a few registers for consistency checks."""
+"""The admin API: health, status, metrics, membership, and registers for consistency checks."""

@@ -1,1 +1,1 @@
-"""Raft as a pure state machine: events in, instructions out."""
+"""Raft as a pure state machine, which takes events and returns the I/O to perform."""

@@ -1,1 +1,1 @@
-"""The coordinator of consumer groups: no I/O and no clock; events in, decisions out."""
+"""The consumer group coordinator, as a state machine without I/O or a clock."""

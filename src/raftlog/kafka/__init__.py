@@ -1,1 +1,1 @@
-"""Kafka's protocol, as real clients speak it."""
+"""The server side of the Kafka protocol."""

@@ -1,1 +1,1 @@
-"""A node: the core, a disk and a network, in one event loop and one writer thread."""
+"""Connects the Raft core to a disk and a network, with one event loop and one writer thread."""

@@ -1,1 +1,1 @@
-"""Who may connect and what they may do: TLS, passwords and ACLs."""
+"""Authentication and authorisation: TLS, passwords and ACLs."""

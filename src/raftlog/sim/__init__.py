@@ -1,1 +1,1 @@
-"""A whole cluster under a seeded clock, network and disk; every run replays exactly from its seed."""
+"""Simulates a cluster's clock, network and disks. Every run can be replayed exactly from its seed."""

@@ -1,1 +1,1 @@
-"""Snapshots: what they hold, where they are kept, how they get to another node or to a bucket."""
+"""Writes and reads snapshots, and transfers them to other nodes or to S3."""

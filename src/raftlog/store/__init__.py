@@ -1,1 +1,1 @@
-"""The state machine: what committed entries make, on every node alike."""
+"""The replicated state machine, to which every node applies committed entries."""

@@ -1,1 +1,1 @@
-"""What tests and benchmarks share: clusters of processes on loopback."""
+"""Starts clusters on loopback for tests and benchmarks."""

@@ -1,1 +1,1 @@
-"""The write-ahead log on disk: what survives a crash, and how it is read back."""
+"""The write-ahead log on disk, and its recovery after a crash."""

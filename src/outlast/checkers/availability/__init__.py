@@ -1,4 +1,4 @@
-"""Checkers of service: outages, errors, throughput, promotions and rejoins."""
+"""Availability checkers: outages, errors, throughput, promotions and rejoins."""
 
 from outlast.moved import moved_names
 

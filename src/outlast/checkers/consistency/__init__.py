@@ -1,1 +1,1 @@
-"""Checkers of what reads may see: counters, sets, sessions and stale reads."""
+"""Read consistency checkers: counters, sets, sessions and stale reads."""

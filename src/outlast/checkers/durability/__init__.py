@@ -1,1 +1,1 @@
-"""Checkers of data: lost writes, two writers, equal replicas and restores."""
+"""Durability checkers: lost writes, split brain, diverged replicas and restores."""

@@ -1,1 +1,1 @@
-"""Linearizability: one object, one order, within real time."""
+"""Checks linearizability: whether the operations on an object have an order that respects real time."""

@@ -1,1 +1,1 @@
-"""Transactional consistency, after Adya and Elle: dependency graphs whose cycles are anomalies."""
+"""Checks transaction isolation by finding cycles in dependency graphs, as Adya and Elle do."""

@@ -1,4 +1,4 @@
-"""One reader a format: text in, plain JSON values and the line of each key out.
+"""Parsers of configuration formats. Each returns plain JSON values and the line number of each key.
 
-A reader does no file I/O and knows nothing of clusters. What it refuses it raises as ReadError.
+A parser does no file I/O and knows nothing about clusters. It raises ReadError for invalid input.
 """

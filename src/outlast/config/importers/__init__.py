@@ -1,6 +1,6 @@
 """Turns a user's configuration files into a cluster file, with a note for each of their lines.
 
-    files ─▶ importers, one a format ─▶ draft ─▶ what this machine has ─▶ ClusterSpec and notes
+    files ─▶ importers ─▶ draft ─▶ adapted to this machine ─▶ ClusterSpec and notes
 
 A new format is an ``Importer`` that a plugin lists.
 """

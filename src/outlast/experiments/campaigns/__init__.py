@@ -1,1 +1,1 @@
-"""Experiments made of many runs: campaigns, matrices, chaos, search, shrink and tune."""
+"""Repeats and varies drills: campaigns, matrices, chaos, search, shrink and tune."""

@@ -1,1 +1,1 @@
-"""What runs drills and checks that belong together, one after another, with one verdict."""
+"""Runs a suite of drills and checks, and combines their verdicts."""

@@ -1,1 +1,1 @@
-"""Faults of disks: full, slow, read-only or without power."""
+"""Disk faults: a disk is full, slow or read-only, or loses power."""

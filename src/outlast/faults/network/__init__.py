@@ -1,1 +1,1 @@
-"""Faults of the network: partitions, delay, loss and broken connections."""
+"""Network faults: partitions, delay, packet loss and broken connections."""

@@ -1,1 +1,1 @@
-"""Faults of processes: killed, paused, starved or stopped."""
+"""Process faults: a process is killed, paused, starved or stopped."""

@@ -1,4 +1,4 @@
-"""Writes histories for other people's tools: Jepsen's EDN, elle-cli's JSON, Plume's text, Porcupine's logs."""
+"""Exports histories for Jepsen, elle-cli, Plume and Porcupine."""
 
 from __future__ import annotations
 

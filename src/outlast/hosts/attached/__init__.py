@@ -1,1 +1,1 @@
-"""A cluster that is not ours, written down as a lab: nothing of ours runs on its machines."""
+"""Represents an existing cluster as a lab, without running an agent on its machines."""

@@ -1,1 +1,1 @@
-"""Labs of containers, an agent in each: one for each host and one for the lab itself, on a network of their own."""
+"""The Docker runtime: one container for each host and one for the lab, on a private network."""

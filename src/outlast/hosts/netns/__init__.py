@@ -1,1 +1,1 @@
-"""A lab as one tree of processes in namespaces of its own: nothing to install, nothing left behind."""
+"""The default runtime: a lab is one process tree in its own Linux namespaces."""

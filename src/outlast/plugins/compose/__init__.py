@@ -1,4 +1,4 @@
-"""Docker Compose projects: read as a cluster, or written from one."""
+"""Imports and exports Docker Compose projects."""
 
 from outlast.registry import Plugin
 

@@ -1,4 +1,4 @@
-"""etcd: the consensus store under Patroni, and a system of its own."""
+"""etcd, both as Patroni's consensus store and as a system under test."""
 
 from outlast.registry import Plugin
 

@@ -1,4 +1,4 @@
-"""What works with any system: faults of processes, hosts, networks, disks and clocks; runtimes; the track record."""
+"""Registers the faults, workloads and runtimes that work with any system, and the track record."""
 
 from outlast.registry import MachineProgram, Plugin
 

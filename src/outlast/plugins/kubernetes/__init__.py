@@ -1,4 +1,4 @@
-"""Attached clusters that run in Kubernetes, reached with nothing but the user's kubectl."""
+"""Attaches to clusters in Kubernetes through the user's kubectl."""
 
 from outlast.registry import Plugin
 

@@ -1,4 +1,4 @@
-"""Watching a lab with the tools that people have: an exporter, Prometheus, Alertmanager, dashboards."""
+"""Monitors a lab with an exporter, Prometheus, Alertmanager and dashboards."""
 
 from outlast.registry import MachineProgram, Plugin
 

@@ -1,4 +1,4 @@
-"""PostgreSQL under pg_auto_failover: a monitor that decides, and a keeper beside each server that obeys."""
+"""PostgreSQL under pg_auto_failover, with a monitor and a keeper for each server."""
 
 from outlast.registry import MachineProgram, Plugin
 

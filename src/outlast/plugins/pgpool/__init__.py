@@ -1,4 +1,4 @@
-"""Pgpool-II before a primary and its standbys: it spreads reads, checks health and fails over.
+"""PostgreSQL behind Pgpool-II, which balances reads, checks health and runs failovers.
 
 client ─▶ pgpool ─▶ servers            pgpool's failover command ─▶ an agent on each node ─▶ PostgreSQL
 """

@@ -1,4 +1,4 @@
-"""PostgreSQL, whoever manages it: servers, clients, workloads, faults, routes, backups, datasets and drills."""
+"""PostgreSQL support that all managers share: servers, clients, workloads, faults, routes and backups."""
 
 from outlast.registry import MachineProgram, Plugin
 

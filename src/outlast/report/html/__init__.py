@@ -1,4 +1,4 @@
-"""A run as one self-contained web page: no network, no library, readable without scripts, on paper and by ear."""
+"""Renders a run as one self-contained web page that works without scripts, in print and with a screen reader."""
 
 from outlast.report.html.write import (
     check_page_file,

@@ -1,1 +1,1 @@
-"""What runs on a sealed host. These modules start once for each boot, so they import little."""
+"""Code that runs on a sealed host. It starts at every boot, so it imports little."""

@@ -1,1 +1,1 @@
-"""Faults on clusters that are not ours: only those that were allowed by name and are undone without the tool."""
+"""Faults for attached clusters. Each must be allowed by name, and heals even if Outlast exits."""

@@ -1,1 +1,1 @@
-"""A cluster as a project for Docker Compose, which comes up without Outlast. It begins in ``project.py``."""
+"""Exports a cluster as a Compose project that runs without Outlast. ``project`` is the entry point."""

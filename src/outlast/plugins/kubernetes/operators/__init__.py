@@ -1,1 +1,1 @@
-"""What Outlast knows of each operator: how its clusters are recognised, and how they are asked for a switchover."""
+"""Recognises each operator's clusters, and requests switchovers from it."""

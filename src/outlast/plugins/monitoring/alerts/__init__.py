@@ -1,1 +1,1 @@
-"""Alerts fired for real, each by its cause, and how late they came."""
+"""Tests alerts by injecting the cause of each and measuring how long it takes to fire."""

@@ -1,1 +1,1 @@
-"""The exporter: a program on a host of the lab that asks every node once a second and answers Prometheus."""
+"""The Prometheus exporter, which runs on a lab host and probes every node once a second."""

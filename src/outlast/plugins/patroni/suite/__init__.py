@@ -1,1 +1,1 @@
-"""The checks of the suite ``patroni``: what its manual promises, each on a fresh cluster."""
+"""The ``patroni`` suite, which checks each documented behaviour on a fresh cluster."""

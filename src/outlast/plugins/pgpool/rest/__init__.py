@@ -1,4 +1,4 @@
-"""The REST API of a balancer: a program on its host that acts on the real Pgpool-II and looks at the servers after.
+"""A balancer's REST API, which controls Pgpool-II and verifies each change on the servers.
 
-HTTP ─▶ app (routes, tokens, errors) ─▶ balancer (what may be done, and was it) ─▶ PCP, and an agent on each server
+HTTP ─▶ app (routes, tokens, errors) ─▶ balancer (validates, acts, verifies) ─▶ PCP, and an agent on each server
 """

@@ -1,4 +1,4 @@
-"""What ``outlast assess`` examines: the user's arguments as one cluster, and a remedy in her own format."""
+"""Turns the arguments of ``outlast assess`` into a cluster, and writes fixes in the user's format."""
 
 from outlast.plugins.postgres.assessed.subject import AssessedCluster, read_subject
 

@@ -1,1 +1,1 @@
-"""Schemas with data that a cluster may be given when it comes up: a clinic's, a shop's, a test suite's."""
+"""Sample schemas and data that can be loaded into a new cluster."""

@@ -1,1 +1,1 @@
-"""One PostgreSQL server, whoever manages it."""
+"""Configures, runs and probes one PostgreSQL server, under any manager."""

@@ -1,1 +1,1 @@
-"""One file a dashboard; ``catalogue`` lists them."""
+"""Each module defines one dashboard; ``catalogue`` lists them."""

@@ -1,1 +1,1 @@
-"""Everything around Patroni: time, the network, etcd, PostgreSQL and the clients. It imports nothing of Patroni."""
+"""Models time, the network, etcd, PostgreSQL and the clients. It never imports Patroni."""
