@@ -22,13 +22,13 @@ from outlast.config import to_document
 from outlast.errors import ClusterError, UnavailableError
 from outlast.history.store import load_run
 from outlast.pace import scaled
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached.attachment import attach, detach
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import prepare_load
 from outlast.plugins.patroni.attachment import PatroniManager
 from outlast.plugins.patroni.settings import REST_PORT, REST_USER, timing
-from outlast.plugins.postgres.assessed import read_subject
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.systems.base import Cluster, HasLeaderRecord, Switchable
 from outlast.systems.safety import in_use

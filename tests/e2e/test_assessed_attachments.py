@@ -11,10 +11,10 @@ from labs import lab_up
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached.attachment import write_file
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
 from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.postgres.assessed import read_subject
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

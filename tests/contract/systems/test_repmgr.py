@@ -16,7 +16,7 @@ from waiting import for_s, until_async
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
-from outlast.plugins.postgres.assessed import read_subject
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.postgres.servers.server import quote
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.cluster import RepmgrCluster

@@ -18,10 +18,10 @@ from waiting import until
 
 from outlast import api
 from outlast.errors import ClusterError, UnavailableError
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached.attachment import read_file
 from outlast.plugins.attached.guarded import ManagedCluster
 from outlast.plugins.attached.managers import PrimaryManager, WantedLeader
-from outlast.plugins.postgres.assessed import read_subject
 
 FILE = Path("shop.yaml")
 STREAMING = "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn IS NOT NULL"

@@ -13,9 +13,9 @@ from plain_servers import PlainServers, plain_servers
 from program import outlast, outlast_in_process
 
 from outlast.config import to_document
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached.attachment import read_file
 from outlast.plugins.attached.local_copy import PARAMETERS
-from outlast.plugins.postgres.assessed import read_subject
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
 from outlast.plugins.postgres.servers.timeline_marks import TIMELINE_TABLE, with_marked_timeline

@@ -11,14 +11,14 @@ from outlast.config.loader import PRESETS, _clusters
 from outlast.config.overrides import parse_override
 from outlast.history._lab_differences import described
 from outlast.history._review import ReviewItem
+from outlast.plugins._stack.arguments import attached_by, is_described
 from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins._stack.loose import holds_own_files
 from outlast.plugins._stack.reader import read_stack
 from outlast.plugins._stack.review import review_files
 from outlast.plugins._stack.section import SETTABLE, SYSTEM, facts_of
+from outlast.plugins._stack.subject import AssessedCluster, read_subject
 from outlast.plugins._stack.translation import changes_of
-from outlast.plugins.postgres.assessed.arguments import attached_by, is_described
-from outlast.plugins.postgres.assessed.subject import AssessedCluster, read_subject
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.sdk import ClusterSpec, ConfigError
 

@@ -17,7 +17,7 @@ from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.reader import describe, known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, facts_of
 from outlast.plugins._stack.services import running
-from outlast.plugins.postgres.assessed.subject import AssessedCluster, _imported
+from outlast.plugins._stack.subject import AssessedCluster, _imported
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import PARAMETERS, NotEditableError
 from outlast.plugins.postgres.importers.evidence import ImportOptions

@@ -10,10 +10,10 @@ import pytest
 from outlast.config.document import Document
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached.live_configuration import LiveConfiguration
 from outlast.plugins.patroni.importers.patroni import PatroniImporter
 from outlast.plugins.patroni.live_configuration import take_answers
-from outlast.plugins.postgres.assessed import read_subject
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 
 PATRONI = "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 40\n"

@@ -12,7 +12,7 @@ from outlast.config.writing import written
 from outlast.errors import ConfigError
 from outlast.experiments.single_drill import plan_requested
 from outlast.history._lab_differences import described
-from outlast.plugins.postgres.assessed import read_subject
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.postgres.importers.cluster_file import checked
 from outlast.plugins.postgres.importers.importing import import_files
 from outlast.plugins.postgres.importers.this_machine import ThisMachine

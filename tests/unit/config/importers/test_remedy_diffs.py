@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.pgpool.settings import LEASE
-from outlast.plugins.postgres.assessed import read_subject
 
 PATRONI = """\
 scope: shop   # the cluster

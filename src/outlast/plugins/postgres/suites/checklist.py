@@ -13,7 +13,6 @@ from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.experiments.suites.toolkit import injected, within_limit
-from outlast.plugins.monitoring.prometheus import PORT as PROMETHEUS_PORT
 from outlast.plugins.postgres.suites import healthcare_checks, queries
 from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX
 from outlast.systems import http
@@ -137,9 +136,10 @@ async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str
         raise UnavailableError("this lab has no Prometheus; start it with `outlast up --with monitoring`")
     if reason := SERVICES["prometheus"].unavailable_reason(spec):
         raise UnavailableError(reason)
+    port = SERVICES["prometheus"].ports[""]
     try:
         answer = await http.request(
-            stage.cluster.lab, (service.address, PROMETHEUS_PORT), "GET", f"/api/v1/query?query={quote(expression)}",
+            stage.cluster.lab, (service.address, port), "GET", f"/api/v1/query?query={quote(expression)}",
             timeout_s=5.0,
         )  # fmt: skip
     except OSError as error:

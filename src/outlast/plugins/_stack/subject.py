@@ -15,7 +15,7 @@ from outlast.config.loader import PRESETS, load_cluster
 from outlast.config.snapshot import ACTIVE_SNAPSHOT, FileSnapshot
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
-from outlast.plugins.postgres.assessed.arguments import attached_by, expanded, format_of, is_described
+from outlast.plugins._stack.arguments import attached_by, expanded, format_of, is_described
 from outlast.plugins.postgres.editing.changes import UserFiles
 from outlast.plugins.postgres.editing.cluster_file import ClusterFileEditor
 from outlast.plugins.postgres.editing.editor import EDITORS, ConfigEditor
