@@ -41,7 +41,7 @@ def factor() -> float:
 
 
 def scaled(timeout_s: float) -> float:
-    """Return how long to wait on this machine, in seconds, for what takes at most timeout_s on a quiet one."""
+    """Return a timeout in seconds, extended for a slow or busy machine."""
     return timeout_s * factor()
 
 

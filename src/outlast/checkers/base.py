@@ -15,14 +15,14 @@ from outlast.units import NS_PER_S
 
 
 class Verdict(StrEnum):
-    """The judgement. Only ``pass`` exits 0."""
+    """The outcome of a check or a run. Only ``pass`` has exit code 0."""
 
     PASS = "pass"
     FAIL = "fail"
     UNKNOWN = "unknown"
-    """Ran out of time or memory, or a checker crashed."""
+    """The evidence is incomplete, for example because a checker ran out of time or memory, or crashed."""
     INVALID = "invalid"
-    """The experiment proves nothing: a fault did not bite, or nothing was acknowledged."""
+    """The run proves nothing, for example because a fault had no effect or no write was acknowledged."""
 
 
 _WORST_FIRST = (Verdict.FAIL, Verdict.INVALID, Verdict.UNKNOWN, Verdict.PASS)
@@ -39,8 +39,7 @@ def worst(verdicts: Iterable[Verdict]) -> Verdict:
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """One piece of proof. message: one sentence for a person. ops: indices into the history's ops.
-    details: figures and names behind it, as JSON values."""
+    """One piece of evidence: a sentence, the indices of its operations in the history, and JSON details."""
 
     message: str
     ops: tuple[int, ...] = ()
@@ -49,15 +48,17 @@ class Evidence:
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """What one checker says.
+    """The result of one checker, with its name, its verdict and a one-line summary.
 
-    name: the checker's. summary: one line. value, limit: the figure and what it was held to, None where there
-    is none; margin is limit − value, or value − limit where the limit is the least that will do (at_least).
-    anomalies: counts by name, only those found (n > 0). evidence: worst first, bounded by the checker. elapsed_s:
-    seconds the check took. consistency: the level of transactions that was asked for, "" where there is none.
-    cause: why it does not pass; added after the check, for runs of a cluster. judged: False for a figure that was
-    measured and deliberately held to no limit; its verdict is then ``pass``. omitted: how many further cases were
-    left out of the evidence; None if each piece of evidence is one of the anomalies, so that their counts show it.
+    Attributes:
+        value: The measured figure, or None.
+        limit: The limit on that figure, or None. It is a minimum if ``at_least`` is set.
+        anomalies: The count of each anomaly that was found.
+        evidence: A limited number of cases, the worst first.
+        consistency: The requested isolation level, or "".
+        cause: Why the check did not pass. Only runs of a cluster have one.
+        judged: False if the figure deliberately has no limit. The verdict is then ``pass``.
+        omitted: How many cases the evidence leaves out, or None if the anomaly counts show that.
     """
 
     name: str
@@ -76,7 +77,7 @@ class Finding:
 
     @property
     def margin(self) -> float | None:
-        """How far the value stays on the right side of its limit; negative beyond; None where there is no number."""
+        """The distance from the value to its limit: negative if the limit is violated, None if either is missing."""
         if isinstance(self.value, bool) or isinstance(self.limit, bool):
             return None
         if isinstance(self.value, int | float) and isinstance(self.limit, int | float):
@@ -91,15 +92,15 @@ def omitted_cases(stated: int | None, anomalies: Mapping[str, int], evidence: Si
 
 
 class Checker(Protocol):
-    """A judge of histories. Implementations are frozen dataclasses whose fields are their limits."""
+    """Checks a history. Implementations are frozen dataclasses whose fields are their limits."""
 
     @property
     def name(self) -> str:
-        """The name under which drills and reports know it, for example ``lost_writes``."""
+        """Its name in drills and reports, such as ``lost_writes``."""
         ...
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history; return ``unknown`` when the monotonic deadline (ns) passes first."""
+        """Check a history. The verdict is ``unknown`` if the deadline, in monotonic nanoseconds, passes first."""
         ...
 
 

@@ -226,7 +226,7 @@ _NO_WORKLOAD: Final = WorkloadTraits()
 
 @dataclass(frozen=True, slots=True)
 class Terms:
-    """What the checkers of a drill on one cluster are held to.
+    """The limits and context of a drill's checks on one cluster.
 
     Attributes:
         model_outage_s: The outage that the system's timing model allows.
@@ -298,7 +298,7 @@ class Terms:
 
     @property
     def consistency(self) -> str:
-        """What transactions at the drill's isolation level are promised."""
+        """The consistency level that the drill's isolation level guarantees."""
         return CONSISTENCY[self.drill.level]
 
     @property

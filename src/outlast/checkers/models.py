@@ -31,7 +31,7 @@ STRICT: Final = "strict-serializable"
 
 @dataclass(frozen=True, slots=True)
 class ModelDefinition:
-    """What a history can be judged as.
+    """A consistency model for ``outlast check``.
 
     Attributes:
         name: Its name in the plugin's ``models``.

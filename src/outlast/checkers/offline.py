@@ -26,11 +26,13 @@ from outlast.history.sketch import sketch
 
 @dataclass(frozen=True, slots=True)
 class Checked:
-    """What was found in a history.
+    """The result of ``check``, with the format, model and consistency level that were used.
 
-    verdict: the worst of the checks'. checks: one Finding a checker: ``name``, ``verdict``, ``summary``, ``anomalies``
-    (how many, by name), ``evidence``, ``elapsed_s``. format, model, consistency: by what it was read and judged.
-    guessed: whether the format was guessed. history: what was read; without ops if the deadline ended reading.
+    Attributes:
+        verdict: The worst verdict of the checks.
+        checks: One ``Finding`` for each checker.
+        guessed: Whether the format was detected automatically.
+        history: The history that was read. It has no operations if reading timed out.
     """
 
     verdict: Verdict
@@ -52,14 +54,21 @@ def check(
     initial: JSON = None,
     max_bytes: int | None = DEFAULT_MAX_BYTES,
 ) -> Checked:
-    """Judge a history: a file, a folder, or the text itself.
+    """Check a history against a consistency model.
 
-    path_or_text: a string with a line break is a text, and so is one that names no file and begins as a history does.
-    format: one of FORMATS, None to have it guessed. model: one of MODELS, None where the format is made for one.
-    consistency: for transactions. deadline_s: for reading and all checkers together; beyond it the verdict is
-    ``unknown``. initial: what registers and counters hold before the history begins. max_bytes: the limit on a file's
-    size, uncompressed; None for no limit. Raises ConfigError for a name that is none and HistoryError, naming file and
-    line, for a history that cannot be read, that is too large or that the model cannot take.
+    Args:
+        path_or_text: A file, a directory or the history itself. A string is the history if it has a line break, or if
+            it names no file and starts like a history.
+        format: One of ``FORMATS``. By default, it is detected.
+        model: One of ``MODELS``. It is optional if the format implies a model.
+        consistency: The isolation level, for transactions.
+        deadline_s: The time limit for reading and checking. After it, the verdict is ``unknown``.
+        initial: The initial value of registers and counters.
+        max_bytes: The maximum uncompressed size of a file, or None for no limit.
+
+    Raises:
+        ConfigError: The format, model or level is unknown.
+        HistoryError: The history is unreadable, too large, or unsuitable for the model.
     """
     format = current_format(format)
     if format is not None and format not in FORMAT_DEFINITIONS:

@@ -10,9 +10,9 @@ from outlast.systems.base import Cluster, ClusterView
 
 
 class CheckState(StrEnum):
-    """ok; note: works, with something to know; missing: optional and not there; bad: in the way.
+    """The result of one of ``doctor``'s checks.
 
-    unseen: it could not be looked at, so that nothing is known of it, good or bad.
+    ``note`` is a remark, ``missing`` an absent optional part, ``bad`` a problem, and ``unseen`` was not checked.
     """
 
     OK = "ok"
@@ -24,7 +24,7 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """check: what was looked at. said: what was found. remedy: what to do about it, as a command where one exists."""
+    """A check's name, its state, its observation (``said``) and a remedy, which is a command where possible."""
 
     check: str
     state: CheckState

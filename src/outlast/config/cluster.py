@@ -67,10 +67,10 @@ _GROUPS = ("nodes", "dcs", "services")
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class NodeSpec:
-    """A member of the cluster or of its DCS, on a host of its own.
+    """A member of the cluster or of its DCS, on its own host.
 
-    address: in the subnet; in a ClusterSpec it is always set. role: what it starts as. port: published
-    on 127.0.0.1, or None for a free one. priority: higher is promoted first, None for the system's default.
+    ``address`` is always set in a ClusterSpec. ``role`` is the initial role. ``port`` is published on 127.0.0.1; None
+    selects a free one. A higher ``priority`` is promoted first; None uses the system's default.
     """
 
     name: Name
@@ -83,7 +83,7 @@ class NodeSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class ServiceSpec:
-    """A helper beside the nodes, on a host of its own: a monitor, a balancer, an exporter."""
+    """A service on its own host, such as a monitor, a load balancer or an exporter."""
 
     name: Name
     kind: ServiceKind
@@ -155,7 +155,7 @@ def _services(value: object, info: ValidationInfo) -> object:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class ClusterSpec(Sectioned):
-    """A cluster, complete and sound. Build one with outlast.config.load_cluster or from keyword arguments.
+    """A validated cluster. Build one with outlast.config.load_cluster or from keyword arguments.
 
     A plugin's section is a keyword argument like any other; ``ClusterSection.of`` returns it with its type.
     Raises pydantic.ValidationError, which the loader turns into ConfigError. O(members) time.
@@ -369,14 +369,14 @@ class ClusterSpec(Sectioned):
 
     @property
     def traits(self) -> SystemTraits:
-        """What its system declares."""
+        """The traits of its system."""
         return traits_of(self.system)
 
     def _located(self) -> list[tuple[Path, NodeSpec | ServiceSpec]]:
         return [((group, at), member) for group in _GROUPS for at, member in enumerate(getattr(self, group))]
 
     def members(self) -> tuple[NodeSpec | ServiceSpec, ...]:
-        """Return all that has a host of its own: nodes, then DCS, then services."""
+        """Return every member that has its own host: nodes, then DCS members, then services."""
         names = {node.name for node in self.nodes}
         return (*self.nodes, *(member for member in self.dcs if member.name not in names), *self.services)
 

@@ -184,12 +184,10 @@ def _heal(value: object) -> str | float:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class TimelineEntry:
-    """One thing that happens during a drill: a fault or an action, never both.
+    """One step of a drill: either a fault or an action, which validates its own ``params``.
 
-    at_s: seconds from the start of the load. every_s: repeats it until the drill ends. on: a symbolic target
-    or a node's name, or several of them with commas between.
-    heal: ``after_failover`` (at the latest when the drill ends), ``end``, ``never``, or seconds after
-    the injection. params: what only this fault or action knows; it checks them itself.
+    It starts ``at_s`` seconds into the workload, and repeats every ``every_s``. ``on`` is a comma-separated list of
+    targets or node names. ``heal`` is ``after_failover``, ``end``, ``never``, or seconds after the injection.
     """
 
     at_s: DurationS = Field(validation_alias="at", serialization_alias="at")
@@ -254,7 +252,7 @@ def _checks(value: object) -> dict[str, Limit]:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class DrillSpec:
-    """One scripted experiment with a verdict. Sound by construction: its timeline lies before its end.
+    """A validated drill: its workloads, timeline and limits.
 
     Raises pydantic.ValidationError, which the loader turns into ConfigError.
     """

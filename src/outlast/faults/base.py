@@ -59,7 +59,7 @@ class Param:
 
 @dataclass(frozen=True, slots=True)
 class Injection(Documented):
-    """One occurrence of a fault. details: what healing and proof need to know."""
+    """One occurrence of a fault. ``details`` holds the data that is needed to verify and heal it."""
 
     fault: str
     targets: tuple[str, ...]
@@ -69,9 +69,9 @@ class Injection(Documented):
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """Whether a fault took effect, and what showed it.
+    """Whether a fault took effect (``bit``; None if unknown), with the evidence.
 
-    bit: None when that is unknown. measured: added to the injection's details, for ``Fault.ended`` to compare with.
+    ``measured`` is added to the injection's details, for ``Fault.ended`` to compare with.
     """
 
     bit: bool | None
@@ -81,7 +81,7 @@ class Effect:
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """Why a fault no longer holds, and what showed it. at_ns: when it ended, if the probe can tell."""
+    """Why a fault ended, with the evidence and, if it is known, the time."""
 
     ending: Ending
     evidence: str
@@ -89,7 +89,7 @@ class End:
 
 
 class Mechanism(StrEnum):
-    """By what a fault makes its trouble. Faults that share one are broken alike when it does not work here."""
+    """The mechanism that a fault uses. If it does not work on a machine, none of its faults do."""
 
     SIGNAL = "signal"  # to processes on a host
     AGENT = "agent"  # a program on the target's own host that goes on until it is ended
@@ -110,15 +110,18 @@ class Mechanism(StrEnum):
 
 
 class Fault(MayBeUnavailable[Cluster], ABC):
-    """One mechanism, in stages: ``prepare`` looks and decides, the injection is written down, ``act`` does it.
+    """A fault. ``prepare`` plans an injection, Outlast records it, and then ``act`` performs it.
 
-    name: says the mechanism (``process_kill``); about: one sentence; params: with units and defaults. on: the target
-    it makes most sense on. lasts: whether it goes on until it is healed (a pause), or has happened once ``act``
-    returns and the system gets over it by itself (a kill). Healing is called for in either case. probe_s: the
-    shortest time between two calls of ``ended``. scope: the kinds of host that it applies to; any other target is
-    refused before a lab starts. heal_powers_on: False if healing never powers a target on, so that it need not wait
-    while another fault keeps the target off. keeps_power_off: its targets are off until it is healed, so that it can
-    be fast-forwarded. needs_servers: ``chaos`` and ``search`` draw it only for a system with ``HasServers``.
+    Attributes:
+        name: The name of its mechanism, such as ``process_kill``.
+        about: A one-sentence description.
+        on: Its usual target.
+        lasts: True if it continues until it is healed, like a pause; False for a kill. Both kinds are healed.
+        probe_s: The minimum time between two calls of ``ended``.
+        scope: The kinds of host that it applies to. Other targets are refused before a lab starts.
+        heal_powers_on: False if healing never powers a target on, and so need not wait for other faults.
+        keeps_power_off: Whether its targets stay off until it is healed, which allows fast-forwarding.
+        needs_servers: Whether ``chaos`` and ``search`` use it only on systems with ``HasServers``.
     """
 
     name: str
@@ -153,28 +156,27 @@ class Fault(MayBeUnavailable[Cluster], ABC):
         """Raise ConfigError when the parameters do not fit these hosts. The cluster may not be started yet."""
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Do before a drill's load what would delay the injection, without disturbing the cluster.
+        """Do any slow preparation before the workload starts, without disturbing the cluster.
 
-        on: the step's target, such as ``primary``. ``act`` must work without this call. Raises UnavailableError.
+        ``on`` is the step's target. ``act`` must also work without this call. Raises UnavailableError.
         """
 
     @abstractmethod
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Look at the world and choose everything: pids, names, ids, files. Changes nothing.
+        """Plan the injection without changing anything: choose its processes, names and files.
 
-        What healing and proof need is in the injection's details. Raises ConfigError for parameters that make no
-        sense, HostError when it can't look.
+        Its details must suffice to verify and heal it. Raises ConfigError for bad parameters, or HostError.
         """
 
     @abstractmethod
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Do what was decided. May be cancelled, or killed, anywhere. Raises HostError when it fails."""
+        """Inject the fault. This may be cancelled or killed at any point. Raises HostError."""
 
     @abstractmethod
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look at the world, never at what act did, and say whether the fault took effect."""
+        """Return whether the fault took effect. Probe the target; never rely on what ``act`` did."""
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended on the injection's one target, or None while it holds.
@@ -190,10 +192,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
 
     @abstractmethod
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Undo it, also when act got only half-way; safe to call again, and from another process.
-
-        Raises HostError when that fails.
-        """
+        """Undo the fault, even a partial one. Safe to repeat, also from another process. Raises HostError."""
 
 
 def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:

@@ -170,7 +170,7 @@ class Said:
 
 @dataclass(frozen=True, slots=True)
 class NodeContent:
-    """What one node held in the final read: a content hash per table, at one LSN it had replayed to."""
+    """A hash of each of one node's tables in the final read, at an LSN that the node had replayed."""
 
     node: str
     lsn: int
@@ -180,15 +180,16 @@ class NodeContent:
 
 @dataclass(frozen=True, slots=True)
 class FinalRead:
-    """The read that ends a run: after everything is healed, writers have stopped, and each node has
-    replayed the primary's last LSN, taken from the surviving timeline.
+    """The data on the surviving timeline, read after the faults are healed and the standbys have caught up.
 
-    at_ns: when it began. primary: the node read. values: what a workload's table holds, by workload name, sorted
-    int64; what else a workload keeps there is named after it. contents:
-    one entry a node that took part; missing: nodes that did not come back or did not catch up.
-    timeline_starts: (timeline, LSN at which it branched off its parent) of the surviving history. strays: what
-    nodes hold, by workload, that answer and do not hold what the primary does. removed: nodes that were taken out of
-    the cluster during the run.
+    Attributes:
+        at_ns: When the read from ``primary`` began.
+        values: Sorted int64 values by workload name. A workload's other data is named after it.
+        contents: One entry for each node that was compared.
+        missing: The nodes that did not return or catch up.
+        timeline_starts: Each surviving timeline, with the LSN at which it left its parent.
+        strays: The values, by workload, of reachable nodes that differ from the primary.
+        removed: The nodes that were removed during the run.
     """
 
     primary: str
@@ -225,13 +226,12 @@ class RestoredRead:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """Everything that a checker may look at.
+    """The input of a checker. Histories from other tools have only operations.
 
-    start_ns, end_ns: the load's window, monotonic ns. complete: False when the run ended early. restored: None
-    unless the drill restores. lateness: of the tool itself, None where not noted. said: the nodes' own words, from
-    their logs. changes: what a consumer of logical replication received. resources: in order of time, where the drill
-    limits growth. connections: the connection probe's attempts, in the order of their starts. Foreign histories have
-    ops only.
+    The workload ran from ``start_ns`` to ``end_ns``, in monotonic time; ``complete`` is False if it ended early.
+    Where they were recorded, ``said`` holds log excerpts, ``lateness`` Outlast's own delays, ``restored`` the result
+    of a restore, and ``changes`` the logical replication stream. The samples in ``resources`` and the probe's
+    attempts in ``connections`` are ordered by time.
     """
 
     ops: Ops

@@ -52,23 +52,18 @@ class Outcome(IntEnum):
     INFO = 2
     """Unknown: it may have happened, may happen later, or never."""
     LOCAL = 3
-    """Committed on the serving node, but the wait for its synchronous standby was cancelled; PostgreSQL
-    reports success with a warning. An outcome of its own: neither a plain ack nor a failure."""
+    """Committed locally, with a warning, because the wait for a synchronous standby was cancelled."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ops:
-    """n client operations as columns of length n, ordered by ``invoke_pos``.
+    """Client operations as columns, ordered by ``invoke_pos``. Each ``process`` runs one operation at a time.
 
-    process: the client that made the op; one op open at a time each. f: index into f_names. key, value:
-    integers, or NONE. invoke_ns, complete_ns: monotonic ns (complete NEVER when it did not). invoke_pos,
-    complete_pos: place of the event among all events, dense from 0 (complete NEVER likewise). outcome:
-    an Outcome. node: index into node_names of the node that answered, −1 unknown. timeline: that node's,
-    0 unknown. lsn: 0 unknown. error: index into error_names, −1 none. payload: one structured value an op
-    (micro-operations of a transaction, foreign values) as JSON text, or None for the whole column.
-    key_names: what the keys stand for when they are codes 0, 1, … of names, None when they are themselves.
-    process_names: what processes are called that are no small integers themselves. probes: the processes that are
-    Outlast's own probes and not the application.
+    ``f``, ``node`` and ``error`` are indices into ``f_names``, ``node_names`` and ``error_names``, or −1 for none.
+    ``key`` and ``value`` are integers or NONE. The optional ``payload`` column holds structured values as JSON. The
+    ``_ns`` columns are monotonic times, and the ``_pos`` columns number all events from 0; an unfinished operation
+    completes at NEVER. ``timeline`` and ``lsn`` are 0 if unknown. ``key_names`` and ``process_names`` decode keys and
+    processes that are stored as codes. ``probes`` lists Outlast's own processes.
     """
 
     process: I32
@@ -111,7 +106,7 @@ class Ops:
         return np.equal(self.f, code)
 
     def outcome_is(self, outcome: Outcome) -> Mask:
-        """Return the mask of ops that ended so. O(n)."""
+        """Return the mask of operations with the given outcome. O(n)."""
         return np.equal(self.outcome, int(outcome))
 
     def error_is(self, *errors: str) -> Mask:
@@ -124,11 +119,11 @@ class Ops:
         return None if code < 0 else self.node_names[code]
 
     def key_name(self, key: int) -> str:
-        """Return how a key is written for a person."""
+        """Return a key's display name."""
         return str(key) if self.key_names is None else self.key_names[key]
 
     def process_name(self, index: int) -> str:
-        """Return how the process of op number index is written for a person."""
+        """Return the display name of the process that ran the operation at this index."""
         process = int(self.process[index])
         return (self.process_names or {}).get(process, str(process))
 

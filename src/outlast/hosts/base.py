@@ -48,13 +48,15 @@ class PublishedPort:
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """What to start on a host.
+    """A program to start on a host, under a ``name`` such as ``patroni``.
 
-    name: under which it is known there (``patroni``); argv: words, never a shell string; env: added to a
-    minimal one; uid: run as this user in a user namespace of its own, None for the lab's root. module:
-    argv[0] names a Python function (``package.module:main``), called without exec in a child of the host's
-    init, which may have imported its module already. host_time: on a host with a clock of its own it follows that; a
-    function that does not care starts faster without. log: file below the host's folder that takes stdout and stderr.
+    Attributes:
+        argv: Its arguments. No shell is used.
+        env: Variables to add to a minimal environment.
+        uid: The user to run as, in a new user namespace. None means the lab's root.
+        module: Whether ``argv[0]`` is a function (``package.module:main``) to call in a fork of the host's init.
+        host_time: Whether it follows the host's own clock. A function starts faster without this.
+        log: The file for stdout and stderr, relative to the host's directory.
     """
 
     name: str
@@ -90,7 +92,7 @@ class DiskPace:
 
 
 class Ability(StrEnum):
-    """What hosts have on some machines, for some users, in some runtimes."""
+    """A host feature whose availability depends on the machine, the user and the runtime."""
 
     DISK = "disk"
     DISK_PACE = "disk pace"
@@ -198,7 +200,7 @@ class Host(Protocol):
 
     @property
     def folder(self) -> Path:
-        """Where its files are, the same path inside and outside."""
+        """Its directory, which has the same path inside and outside the host."""
         ...
 
     @property
@@ -213,7 +215,7 @@ class Host(Protocol):
 
     @property
     def memory(self) -> Memory | None:
-        """What gives some of its programs a limit of memory, None where nothing can."""
+        """The controller of its programs' memory limits, or None if they are unsupported."""
         ...
 
     @property
@@ -226,7 +228,7 @@ class Host(Protocol):
         ...
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Run a program to its end; it is killed at the time-out, which raises TimeoutError."""
+        """Run a program and wait for it. At the timeout, kill it and raise TimeoutError."""
         ...
 
     async def signal(
@@ -237,18 +239,15 @@ class Host(Protocol):
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Send a signal to processes by program name or pid, with all below them when tree.
-
-        Returns the pids that were there to take it.
-        """
+        """Signal processes by name or pid, with their descendants if ``tree``. Return the signalled pids."""
         ...
 
     async def processes(self) -> list[ProcessInfo]:
-        """Return all that runs on the host. Raises HostError when it is off."""
+        """Return the host's processes. Raises HostError if it is off."""
         ...
 
     async def power_off(self) -> None:
-        """Cut the cable, then end everything on the host at once; returns when all of it is gone."""
+        """Disconnect the host, kill all its processes at once, and wait until they are gone."""
         ...
 
     async def power_on(self) -> None:
@@ -256,32 +255,29 @@ class Host(Protocol):
         ...
 
     async def plug(self, plugged: bool) -> None:
-        """Plug the cable in, or pull it: packets vanish, and no process hears of it.
-
-        Raises HostError when there is none to plug in, because the host is off.
-        """
+        """Connect or silently disconnect the network. Raises HostError on connecting a host that is off."""
         ...
 
     @property
     def is_on(self) -> bool:
-        """Whether power_on was the last of the two to succeed."""
+        """Whether the host is powered on."""
         ...
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:
-        """Write a file below the host's folder and return its path. Raises HostError for a path outside."""
+        """Write a file below the host's directory and return its path. Raises HostError for a path outside."""
         ...
 
     async def get(self, path: str) -> bytes:
-        """Read a file below the host's folder. Raises HostError when there is none."""
+        """Read a file below the host's directory. Raises HostError when there is none."""
         ...
 
 
 class Lab(Protocol):
-    """Hosts on one network, and nothing else of the machine."""
+    """A group of hosts on an isolated network."""
 
     @property
     def runtime(self) -> str:
-        """What it is made of: a name of hosts/runtimes.py."""
+        """The name of its runtime, such as ``netns``."""
         ...
 
     @property
@@ -291,7 +287,7 @@ class Lab(Protocol):
 
     @property
     def folder(self) -> Path:
-        """Its state folder."""
+        """Its state directory."""
         ...
 
     @property
@@ -306,26 +302,23 @@ class Lab(Protocol):
 
     @property
     def net(self) -> Net:
-        """What happens to packets between its hosts."""
+        """The controller of network faults between its hosts."""
         ...
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts can't have something, None when they can."""
+        """Return why its hosts lack an ability, or None if they have it."""
         ...
 
     async def add_host(self, name: str, address: str, *, power: bool = True) -> Host:
-        """Make a host and its folder, and switch it on unless told not to.
-
-        Raises HostError for a name or address in use.
-        """
+        """Create a host, and by default power it on. Raises HostError if its name or address is in use."""
         ...
 
     async def remove_host(self, name: str) -> None:
-        """Switch a host off, take its published ports back and delete its files."""
+        """Power a host off, release its published ports and delete its files."""
         ...
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Run a program of the lab's own, on no host, to its end; it sees all of the lab's files."""
+        """Run a program outside any host, with access to all the lab's files, and wait for it."""
         ...
 
     async def preload(self, modules: Sequence[str]) -> None:
@@ -344,5 +337,5 @@ class Lab(Protocol):
         ...
 
     async def destroy(self) -> None:
-        """End everything and remove the folder; safe to call again."""
+        """Stop the lab and remove its directory. Safe to repeat."""
         ...

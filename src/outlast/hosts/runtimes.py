@@ -24,13 +24,12 @@ RUNTIMES: Final = (NETNS, DOCKER)
 
 @dataclass(frozen=True, slots=True)
 class LabPlan:
-    """What a lab is to be.
+    """The description from which a runtime creates a lab.
 
-    hosts: those that will be added at once, by name, with their addresses: a runtime may start them early. network: its
-    name, where a runtime's networks have names. disks_for, clocks_for: hosts that get a disk, a wall clock
-    of their own. shared: folders below the lab's that every host may write to; any other is its own alone. ports: by
-    host, at which port of the machine each of its own is to be published: a runtime may have to know that early.
-    image: what containers start from, None for this machine's files. container_names: by host, if not its own.
+    ``hosts`` and ``ports`` give the initial addresses and published ports, which a runtime may need early. The hosts
+    in ``disks_for`` and ``clocks_for`` get their own disk or wall clock. Every host may write to the ``shared``
+    directories. ``network``, ``container_names`` and ``image`` apply to containers, which by default have their
+    host's name and this machine's files.
     """
 
     subnet: str
@@ -40,18 +39,18 @@ class LabPlan:
     clocks_for: Sequence[str] = ()
     shared: Sequence[str] = ()
     volumes: Sequence[str] = ()
-    """Folders like those of shared, each on a disk of its own."""
+    """Shared directories that each have their own disk."""
     visible: Sequence[str] = ()
-    """Folders of the machine that hosts can read even where they have a place of their own, as below /tmp."""
+    """Directories of this machine that hosts can read even below a private mount such as /tmp."""
     ports: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
     image: str | None = None
     container_names: Mapping[str, str] = field(default_factory=dict)
 
 
 class OwnLab(Lab, Protocol):
-    """A lab that we made: it can be let go, found again and taken apart.
+    """A lab that Outlast created, and can release, reopen and destroy.
 
-    ports_if_free: names that are published at a free port while the wanted one is in use.
+    The names in ``ports_if_free`` are published on a free port if the requested one is in use.
     """
 
     ports_if_free: frozenset[str]
@@ -63,21 +62,21 @@ class OwnLab(Lab, Protocol):
 
     @property
     def is_running(self) -> bool:
-        """Whether the lab's own agent lives."""
+        """Whether the lab's agent is running."""
         ...
 
     @property
     def is_released(self) -> bool:
-        """Whether it outlives the tool that made it."""
+        """Whether it outlives the process that created it."""
         ...
 
     @property
     def is_orphan(self) -> bool:
-        """Whether it ended with the tool that made it."""
+        """Whether it ended with the process that created it."""
         ...
 
     async def leftovers(self) -> list[str]:
-        """Return what is left of it outside this machine's processes and files, after it was destroyed."""
+        """Return the resources, other than processes and files, that remain after it was destroyed."""
         ...
 
     async def release(self) -> None:
@@ -86,10 +85,10 @@ class OwnLab(Lab, Protocol):
 
 
 class Runtime(Protocol):
-    """One way to make labs."""
+    """Creates and opens labs, for example with namespaces or containers."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why hosts can't have something here, None when they can."""
+        """Return why hosts lack an ability on this machine, or None if they have it."""
         ...
 
     async def create(self, folder: Path, plan: LabPlan) -> OwnLab:
@@ -100,11 +99,11 @@ class Runtime(Protocol):
         ...
 
     def open(self, folder: Path) -> OwnLab:
-        """Find a lab again. Raises HostError when it does not answer."""
+        """Open an existing lab. Raises HostError if it does not answer."""
         ...
 
     def remains(self, folder: Path) -> OwnLab:
-        """Return a lab of which nothing but its folder is known, so that it can be destroyed."""
+        """Return a lab from its directory alone, so that it can be destroyed."""
         ...
 
 

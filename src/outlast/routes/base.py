@@ -21,16 +21,16 @@ class Route(Protocol):
 
     @property
     def services(self) -> tuple[str, ...]:
-        """The kinds of services that it leads through, in the order in which they start; () for none."""
+        """The kinds of proxy that it needs, in the order in which they start."""
         ...
 
     @property
     def prepared(self) -> bool:
-        """Whether a statement that a client has prepared is there when it comes back."""
+        """Whether it supports prepared statements."""
         ...
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route to each role, () where the spec lacks what it leads through."""
+        """Return the route to each role, or () if the cluster lacks its proxies."""
         ...
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:  # these are slow to import, and only the annotations need the
 
 
 class Role(StrEnum):
-    """What a node is for, as ``status`` prints it."""
+    """A node's role, as ``status`` prints it."""
 
     PRIMARY = "primary"
     STANDBY = "standby"
@@ -39,12 +39,11 @@ class Role(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NodeView:
-    """What one node is and shows at one moment.
+    """A node's state at one moment.
 
-    address, port: in the lab; published_port: on 127.0.0.1 of the machine, None when not published. state:
-    the manager's word for it (``running``, ``streaming``, ``stopped``). lsn: bytes, 0 unknown. The lag
-    figures are the primary's view of this standby: seconds and bytes, None where there are none.
-    sync: ``sync``, ``quorum``, ``potential`` or ``async`` as pg_stat_replication says, None for others.
+    ``address`` and ``port`` are inside the lab, and ``published_port`` is on 127.0.0.1. ``state`` is the manager's
+    term, such as ``streaming``. ``lsn`` is in bytes, or 0 if unknown. The lag figures and ``sync`` come from the
+    primary's pg_stat_replication, and are None if it has none.
     """
 
     name: str
@@ -68,9 +67,9 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class RouteView:
-    """A way for clients to find a role. name: ``KIND-primary`` or ``KIND-standby`` for the one that clients of a
-    run take; dsn: a libpq connection string for clients in the lab, without a password. published_port: of
-    127.0.0.1, which leads to the same place; None where none does.
+    """How clients connect to a role. A run's clients use the name ``KIND-primary`` or ``KIND-standby``.
+
+    ``dsn`` works inside the lab and has no password. ``published_port`` is its port on 127.0.0.1, or None.
     """
 
     name: str
@@ -89,10 +88,9 @@ class HealthCheck:
 
 @dataclass(frozen=True, slots=True)
 class ClusterView:
-    """What a cluster shows at one moment.
+    """A cluster's state at one moment.
 
-    ready: healthy, as its system defines that. primary: None or its name. missing: why it is not ready. paused:
-    whether its manager was told to do nothing by itself.
+    ``ready`` means healthy; otherwise ``missing`` gives the reason. ``paused`` means that its manager is paused.
     """
 
     ready: bool
@@ -107,18 +105,19 @@ class ClusterView:
 
     @property
     def primaries(self) -> tuple[str, ...]:
-        """The nodes that show themselves as primary: several, when brains are split."""
+        """The nodes that claim to be primary. There are several during a split brain."""
         return tuple(node.name for node in self.nodes if node.role is Role.PRIMARY)
 
 
 @dataclass(frozen=True, slots=True)
 class OutageModel:
-    """What a manager's own settings promise.
+    """The downtime that a manager's settings imply.
 
-    outage_s: the longest outage after the loss of a primary that its documentation allows, and reason: the
-    sum behind it, for the report. relink_s: how long a member's dead connection to a peer may stay unnoticed after
-    a partition, by the system's own time-outs, where that is long; a rejoin after one is given so much more.
-    fails_over: False if the settings rule out an automatic failover, however long the primary is down.
+    Attributes:
+        outage_s: The longest downtime after the loss of a primary, according to the manager's documentation.
+        reason: How that figure was calculated, for the report.
+        relink_s: Extra time to rejoin after a partition, if members are slow to notice dead connections.
+        fails_over: False if the settings rule out an automatic failover.
     """
 
     outage_s: float
@@ -140,7 +139,7 @@ class Cluster(Protocol):
         ...
 
     spec: ClusterSpec
-    """What it was made from, as operators have changed it since."""
+    """Its settings, including changes made since it started."""
 
     @property
     def credentials(self) -> Credentials:
@@ -149,15 +148,15 @@ class Cluster(Protocol):
 
     @property
     def model(self) -> OutageModel:
-        """What its settings promise."""
+        """The downtime that its settings imply."""
         ...
 
     async def view(self) -> ClusterView:
-        """Return what it shows now; a node that does not answer is unhealthy, never an error."""
+        """Return the current state. An unreachable node is reported as unhealthy, and raises no error."""
         ...
 
     async def start_node(self, node: str) -> None:
-        """Start what belongs on a node whose host is on and which a fault has stopped."""
+        """Start the processes that a fault stopped on a node whose host is on."""
         ...
 
 
@@ -183,19 +182,19 @@ class HasServers(Protocol):
 
 @runtime_checkable
 class HasMembers(Protocol):
-    """Has members without SQL that can each be asked alone what they are."""
+    """Has non-SQL members that can be probed individually."""
 
     async def node_view(self, node: str) -> NodeView:
-        """Return what one member shows now; one that does not answer is unhealthy, never an error."""
+        """Return a member's state. An unreachable member is reported as unhealthy."""
         ...
 
 
 @runtime_checkable
 class HasContents(Protocol):
-    """Has members without SQL that can say what they hold, so that replicas can be compared."""
+    """Has non-SQL members that report their contents, so that replicas can be compared."""
 
     async def position(self) -> int:
-        """Return up to where everything is committed. Raises ClusterError while nobody leads."""
+        """Return the commit position. Raises ClusterError if there is no leader."""
         ...
 
     async def content(self, node: str, position: int) -> NodeContent | None:
@@ -205,27 +204,27 @@ class HasContents(Protocol):
 
 @runtime_checkable
 class HasKeys(Protocol):
-    """Has members that each take keys, for the whole cluster."""
+    """Is a key-value store that can be read and written through any member."""
 
     async def put_key(self, node: str, key: str, value: str) -> None:
-        """Have a member write a key. Raises ClusterError when it says no, or nothing in time."""
+        """Write a key through a member. Raises ClusterError on a refusal or a timeout."""
         ...
 
     async def get_key(self, node: str, key: str) -> str | None:
-        """Return what a member says that a key holds, linearizably. Raises ClusterError as put_key does."""
+        """Read a key linearizably through a member. Raises ClusterError on a refusal or a timeout."""
         ...
 
 
 @runtime_checkable
 class Killable(Protocol):
-    """Has processes that can be told apart and killed."""
+    """Has named processes that can be killed."""
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return the names that process_ids knows on a node, for example patroni and postgres: its manager first."""
+        """Return the names of a node's processes, such as patroni and postgres, with the manager first."""
         ...
 
     async def process_ids(self, node: str, process: str) -> list[int]:
-        """Return the pids, in the host's namespace, of a process and all below it; [] when it is not there."""
+        """Return the pids of a process and its descendants in the host's namespace, or [] if it is not running."""
         ...
 
 
@@ -241,16 +240,16 @@ class Switchable(Protocol):
         ...
 
     async def failover(self, target: str | None) -> str:
-        """Have target (None: the healthiest standby) promoted, with or without a primary; returns it."""
+        """Promote the target, by default the healthiest standby, even if the primary is down. Return its name."""
         ...
 
 
 @runtime_checkable
 class Promotable(Protocol):
-    """Can say what keeps its standbys from being promoted."""
+    """Can report why a standby would not be promoted."""
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return for each standby that the manager would not promote now the reason, in a few words."""
+        """Return a short reason for each standby that the manager would not promote now."""
         ...
 
 
@@ -259,11 +258,11 @@ class HasCandidates(Protocol):
     """Knows which nodes may become primary, and can change that while it runs."""
 
     async def is_candidate(self, node: str) -> bool:
-        """Return whether the manager may promote a node. Raises ClusterError when it can't be told."""
+        """Return whether the manager may promote a node. Raises ClusterError if that is unknown."""
         ...
 
     async def set_candidate(self, node: str, on: bool) -> None:
-        """Let a node be promoted, or not; returns once its manager and the others know. Raises ClusterError."""
+        """Allow or forbid a node's promotion, and wait until the cluster knows. Raises ClusterError."""
         ...
 
 
@@ -276,7 +275,7 @@ class Restartable(Protocol):
         ...
 
     async def started_at(self, node: str) -> str | None:
-        """Return when a node's server started, as it says itself; None when it does not answer."""
+        """Return the start time that a node's server reports, or None if it does not answer."""
         ...
 
 
@@ -285,10 +284,9 @@ class Configurable(Protocol):
     """Can change settings of its PostgreSQL servers while they run."""
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Give every node that runs these postgresql.conf parameters and have it read them; nothing restarts.
+        """Set validated postgresql.conf parameters on every running node, and reload them.
 
-        A parameter that needs a restart is pending after that, as pg_settings.pending_restart says: the caller
-        restarts (Restartable). Values were checked before. Raises ClusterError when a node does not take them.
+        The caller performs any restart that is needed. Raises ClusterError if a node rejects them.
         """
         ...
 
@@ -309,22 +307,17 @@ class Reseedable(Protocol):
 class Resizable(Protocol):
     """Can add and remove nodes while it runs.
 
-    Both change ``spec``, so that what is asked next knows of it; the caller keeps it in the lab's folder
-    (clusters/operation.py), before a node is made and after one is gone.
+    Both operations update ``spec``. The caller saves it before a node is created and after one is removed.
     """
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Make a host for node, which has a name and an address of its own, and return once it streams.
-
-        Calling again after a failure goes on from there. Raises ClusterError, HostError.
-        """
+        """Create a node's host, and wait until it streams. A retry resumes. Raises ClusterError or HostError."""
         ...
 
     async def remove_node(self, node: str) -> None:
-        """Stop a standby, have its manager and the primary forget it (its slot too), and remove its host.
+        """Stop and unregister a standby, drop its slot, and remove its host. A retry resumes after a failure.
 
-        Calling again after a failure goes on from there. Raises ClusterError, before anything is touched, for the
-        primary and for a standby that writes could not do without.
+        For the primary, or a standby that commits depend on, this raises ClusterError and changes nothing.
         """
         ...
 
@@ -334,33 +327,33 @@ class Maintainable(Protocol):
     """Can stop a node for maintenance, without its manager or Outlast starting it again."""
 
     async def set_maintenance(self, node: str, on: bool) -> None:
-        """Stop a standby's server in order and keep it out (on), or let it join again and wait until it streams.
+        """Stop a standby cleanly for maintenance, or start it again and wait until it streams.
 
-        While it is out, view() shows its state as ``maintenance``, ready does not depend on it, and start_node leaves
-        it alone. Raises ClusterError, before anything is touched, for the primary.
+        Meanwhile its state is ``maintenance``, and both ``ready`` and ``start_node`` ignore it. For the primary, this
+        raises ClusterError and changes nothing.
         """
         ...
 
     async def in_maintenance(self) -> frozenset[str]:
-        """Return the nodes that are out."""
+        """Return the nodes that are in maintenance."""
         ...
 
 
 @runtime_checkable
 class Pausable(Protocol):
-    """Has a manager that can be told to do nothing by itself for a while."""
+    """Has a manager whose automatic actions can be paused."""
 
     async def set_paused(self, on: bool) -> None:
-        """Pause the manager, or let it go on; returns once every node that answers knows. Raises ClusterError."""
+        """Pause or resume the manager, and wait until every reachable node knows. Raises ClusterError."""
         ...
 
 
 @runtime_checkable
 class HasLeaderRecord(Protocol):
-    """Writes down which node is to lead, in a consensus store or with a monitor, apart from what servers do."""
+    """Records the intended leader in a consensus store or a monitor."""
 
     async def leader_record(self) -> str | None:
-        """Return who is to lead, None while nobody is. Raises OSError when whoever knows does not answer."""
+        """Return the recorded leader, or None. Raises OSError if the store or monitor does not answer."""
         ...
 
 
@@ -384,10 +377,10 @@ class HasHealthChecks(Protocol):
 
 @runtime_checkable
 class HasRoutes(Protocol):
-    """Brings balancers of its own, which are services of its spec."""
+    """Provides its own load balancers, as services in its spec."""
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the ways that lead through them."""
+        """Return the routes through those load balancers."""
         ...
 
 
@@ -402,7 +395,7 @@ class HasConsensus(HasLeaderRecord, Protocol):
 
 @runtime_checkable
 class HasMonitor(Protocol):
-    """Has one node that decides for all others and holds no data."""
+    """Has a monitor, which assigns the nodes' roles and holds no user data."""
 
     @property
     def monitor_node(self) -> str:
@@ -411,7 +404,7 @@ class HasMonitor(Protocol):
 
     @property
     def monitor_database(self) -> str:
-        """The database in which it keeps what it knows."""
+        """The database that holds the monitor's state."""
         ...
 
 

@@ -57,7 +57,7 @@ class ConsensusCluster(MemberCluster):
         return next((leader for (leader, _), count in votes.items() if count > most), None)
 
     async def position(self) -> int:
-        """Return the leader's commit index. Raises ClusterError while nobody leads."""
+        """Return the leader's commit index. Raises ClusterError if there is no leader."""
         looks = await self._looks()
         primary = newest_leader(looks)
         look = looks[primary] if primary else None
@@ -94,7 +94,7 @@ class ConsensusCluster(MemberCluster):
         return await self._until_leads(to, leader)
 
     async def failover(self, target: str | None) -> str:
-        """Wait for the leader that the members elect by themselves; have it hand over when target is another."""
+        """Wait for an election, and then transfer leadership to the target if another member won."""
 
         async def nobody() -> str:
             return "" if await self.leader_record() else "no member is recognized as leader by a majority"

@@ -23,7 +23,7 @@ _ONLY_OWN_CLIENTS: ContextVar[bool] = ContextVar("only_own_clients", default=Fal
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """A lab's generated passwords, by user. Never printed but by ``outlast credentials``."""
+    """A lab's generated passwords, by user. Only ``outlast credentials`` prints them."""
 
     passwords: Mapping[str, str] = field(repr=False)
     passfile: Path

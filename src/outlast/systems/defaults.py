@@ -33,7 +33,7 @@ _SECTION_LINE: Final = re.compile(r"^(\S+) = '?(.*?)'?$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class DefaultsTable:
-    """What a program does when it is told nothing.
+    """A program's default settings.
 
     Attributes:
         defaults: By setting; "" for one that is unset. A numbered setting (backend_weight0) has no number here.
@@ -51,7 +51,7 @@ class DefaultsTable:
 
 @dataclass(frozen=True, slots=True)
 class RenderedSettings:
-    """What a lab tells a program. stated: the names whose values come from the user."""
+    """The settings that a lab gives a program. ``stated`` names those that the user set."""
 
     table: DefaultsTable
     values: Mapping[str, str]

@@ -108,12 +108,12 @@ class MemberCluster(ABC):
     # Probes
 
     async def node_view(self, node: str) -> NodeView:
-        """Return what one member shows now."""
+        """Return a member's current state."""
         spec = self.node(node)
         return self._node_view(spec, await self._look(spec))
 
     async def view(self) -> ClusterView:
-        """Return what every member shows now, all asked at once."""
+        """Probe all members concurrently, and return the cluster's state."""
         looks = await self._looks()
         primary = newest_leader(looks)
         nodes = tuple(self._node_view(node, looks[node.name]) for node in self.spec.nodes)
@@ -125,7 +125,7 @@ class MemberCluster(ABC):
         return (await self.view()).missing
 
     async def primary(self) -> str | None:
-        """Return the leader; of several that think so, the one of the newest term."""
+        """Return the leader. If several members claim to lead, return the one with the newest term."""
         return newest_leader(await self._looks())
 
     def node(self, name: str) -> NodeSpec:
@@ -160,7 +160,7 @@ class MemberCluster(ABC):
                 await self.start_process(self.node(node), process)
 
     async def started_at(self, node: str) -> str | None:
-        """Return which process serves a member, as the pid it has on its host; None when none does."""
+        """Return the pid of a member's server on its host, or None if it is not running."""
         pids = await self.process_ids(node, self.process) if self.lab.hosts[node].is_on else []
         return f"pid {pids[0]}" if pids else None
 

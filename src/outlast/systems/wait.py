@@ -24,10 +24,9 @@ Unmet = Callable[[], Awaitable[str]]
 
 
 async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
-    """Wait until unmet() returns "" and return the seconds it took.
+    """Wait until ``unmet()`` returns "", and return the elapsed seconds.
 
-    unmet: says what is still missing. timeout_s: the longest wait, in seconds on a quiet machine (outlast.pace). what:
-    what is waited for, as it reads in the error. Raises ClusterError at the time-out, with what was missing last.
+    The timeout is extended on a slow machine. It raises ClusterError with ``what`` and the last unmet condition.
     """
     start = now_ns()
     bound_s = scaled(timeout_s)
@@ -70,10 +69,7 @@ async def wait_for_with_logs(
 
 
 async def wait_until_ready(cluster: Cluster, timeout_s: float) -> float:
-    """Wait until the cluster's view is ready; returns the seconds it took.
-
-    timeout_s: the longest wait, in seconds. Raises ClusterError at the time-out.
-    """
+    """Wait until the cluster is healthy, and return the elapsed seconds. Raises ClusterError at the timeout."""
 
     async def unmet() -> str:
         return (await cluster.view()).missing

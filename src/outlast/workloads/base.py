@@ -84,7 +84,7 @@ Call = Invocation
 
 
 def numbered_invocations(process: int) -> Iterator[Invocation]:
-    """Yield the endless ops of a process whose value and only parameter is its next unique number."""
+    """Yield operations forever, each with the process's next unique number as its value and only parameter."""
     new = tuple.__new__  # Invocation() would add a call of a Python function to every op
     for number in count(unique_number(process, 0)):
         yield new(Invocation, (number, [number.to_bytes(8, "big")], None, None))

@@ -38,7 +38,7 @@ class Reply(NamedTuple):
 
 
 class ProtocolClient(Protocol):
-    """One client: one op at a time."""
+    """A client that runs one operation at a time."""
 
     async def connect(self) -> None:
         """Connect to the node that serves. Raises OSError, naming what was tried. The caller sets the timeout."""

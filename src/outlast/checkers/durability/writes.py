@@ -40,7 +40,7 @@ def durable_acks_of(history: History, workload: str, *, lasting: bool = True) ->
 
 
 def final_values(history: History, workload: str) -> I64 | None:
-    """Return what the final read found of a workload, sorted; None when there was none."""
+    """Return a workload's sorted values from the final read, or None if there was no final read."""
     if history.final is None or workload not in history.final.values:
         return None
     values = history.final.values[workload]

@@ -57,10 +57,10 @@ _HARD_STEPS = 5
 
 @dataclass(frozen=True, slots=True)
 class Linearizable:
-    """Judges a history against a sequential model.
+    """Checks that a history is linearizable.
 
-    model: one of ``MODELS``. memory_bytes_max: what the caches of all searches may hold. initial: the first
-    state, frozen, None for the model's own. spec: a model that is none of them, in place of the name.
+    ``model`` names one of ``MODELS``, unless ``spec`` supplies a custom model. ``initial`` is a frozen value that
+    replaces the model's initial state. ``memory_bytes_max`` limits the caches of all searches together.
     """
 
     model: str = "register"
@@ -74,10 +74,10 @@ class Linearizable:
         return "linearizable"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history; ``unknown``, with what was searched, when the deadline (monotonic ns) or memory ends.
+        """Check a history. The verdict is ``unknown`` if the search runs out of time or memory.
 
-        Raises HistoryError for values that the model cannot take. Exponential in the number of ops open at
-        once at worst, about 2 µs an op on healthy histories. Sources: see search.py.
+        Raises HistoryError for values that the model rejects. A healthy history takes about 2 µs per operation; the
+        worst case is exponential in the number of concurrent operations. search.py lists the sources.
         """
         with pause_gc():
             return self._check(history.ops, deadline)

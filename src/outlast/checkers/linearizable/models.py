@@ -41,12 +41,11 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Model:
-    """A sequential specification.
+    """A sequential specification: an ``initial`` state, and a ``step`` that applies one of its ``functions``.
 
-    initial: the first state. step: see above. pure: the functions that never change any state. functions:
-    all that it knows. matches: pure functions that are legal in exactly the state that equals their value.
-    overwrites: functions that are legal everywhere and lead to the same state from everywhere. show: how a
-    state is written for a person. owned: whether a call's value is who makes it.
+    Functions in ``pure`` never change the state, and those in ``matches`` are also legal only if the state equals
+    their value. Those in ``overwrites`` are always legal, and replace the state. ``show`` formats a state for
+    reports. With ``owned``, a call's value identifies its caller.
     """
 
     name: str
@@ -66,7 +65,7 @@ class Model:
         return call.f in self.pure or (call.f == "cas" and is_miss(call))
 
     def says_nothing(self, call: Call) -> bool:
-        """Whether the call is pure and legal everywhere: it can be left out."""
+        """Whether the call is pure and always legal, so that the search can skip it."""
         return call.f in self.pure and call.value == UNKNOWN
 
 

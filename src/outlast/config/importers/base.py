@@ -48,7 +48,7 @@ class Action(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class At:
-    """A place in a person's file. line: 1-based, None where none can be told. key: as the file calls it."""
+    """A location in a user's file. ``line`` starts at 1, and is None if it is unknown."""
 
     file: str
     line: int | None
@@ -78,7 +78,7 @@ class ImportNote:
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A person's file. file: its path as given, for messages; text: what it holds."""
+    """A user's file: its path as given, and its text."""
 
     file: str
     text: str
@@ -106,7 +106,7 @@ class Source:
 
     @property
     def name(self) -> str:
-        """The file's name without folders, in lower case."""
+        """The file's base name, in lower case."""
         return Path(self.file).name.lower()
 
     def documents(self) -> Iterator[Source]:

@@ -20,14 +20,14 @@ LOG: Final = "log/fault.log"
 
 
 class AgentFault(Fault):
-    """A fault that is a program on each target, from act to heal. details must hold its name under ``agent``.
+    """A fault that runs an agent program on each target until it is healed.
 
-    The name begins with ``fault:`` and has at most 15 characters, all that the kernel keeps of it.
+    ``details["agent"]`` must hold its name, which starts with ``fault:`` and fits the kernel's 15 characters.
     """
 
     mechanism = Mechanism.AGENT
     module = "outlast.faults.process.host_agents"
-    """Where the agent's function is."""
+    """The module that contains the agent's function."""
 
     @abstractmethod
     def words(self, params: Mapping[str, JSON]) -> list[str]:
@@ -47,14 +47,14 @@ class AgentFault(Fault):
             )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """It holds for as long as its agent runs."""
+        """Return None while the agent runs, and otherwise how the fault ended."""
         host = cluster.lab.hosts[injection.targets[0]]
         if host.is_on and await agents(host, str(injection.details["agent"])):
             return None
         return End(Ending.LEAKED, f"the process that maintains the fault on {host.name} exited")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """End the agents, which undo what they do, and start what does not run."""
+        """Stop the agents, which undo their changes, and start any stopped processes."""
         name = str(injection.details["agent"])
         for target in injection.targets:
             host = cluster.lab.hosts[target]
