@@ -8,7 +8,7 @@ points are read only for a listing or for a name that no built-in plugin has, so
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Mapping, MutableMapping
+from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields
 from functools import cache
@@ -357,3 +357,18 @@ def warn_once(line: str) -> None:
     import logging  # here: load workers do without it
 
     logging.getLogger(ENTRY_POINT_GROUP).warning("warning: %s", line)
+
+
+def _stub_exports(module: str, file: str) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
+    """Return a ``__getattr__`` and a ``__dir__`` that offer each ``from MODULE import NAME`` of a module's stub."""
+    lines = Path(file).with_suffix(".pyi").read_text(encoding="utf-8").splitlines()
+    homes = {line.split()[3]: line.split()[1] for line in lines if line.startswith("from ")}
+
+    def find(name: str) -> object:
+        if name == "__all__":
+            return list(homes)
+        if name not in homes:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        return getattr(__import__(homes[name], fromlist=[name]), name)  # the name may be a submodule
+
+    return find, lambda: sorted(homes)

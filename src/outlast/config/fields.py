@@ -9,7 +9,7 @@ from __future__ import annotations
 import ipaddress
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Annotated
 
 from pydantic import BeforeValidator, ConfigDict, PlainValidator
@@ -208,6 +208,8 @@ Port = Annotated[int, PlainValidator(whole(1, 65535))]
 PortOrFree = Annotated[int, PlainValidator(whole(0, 65535))]
 ParameterName = Annotated[str, PlainValidator(_parameter_name)]
 Parameter = Annotated[str | int | float | bool, PlainValidator(_parameter)]
+ProgramSettings = Mapping[ParameterName, Parameter]
+"""The type of a section that holds a program's own settings by name."""
 
 
 def _off_and_on(value: object) -> object:

@@ -11,7 +11,7 @@ from pydantic import AfterValidator, BeforeValidator, Field
 
 from outlast.config.builds import BuildPath
 from outlast.config.cluster import ClusterSpec
-from outlast.config.fields import Line, Parameter, ParameterName
+from outlast.config.fields import Line, Parameter, ProgramSettings
 from outlast.config.sections import ClusterSection, settings_class
 
 Dataset = Literal["healthcare", "shop", "ha-test"]
@@ -21,7 +21,7 @@ Dataset = Literal["healthcare", "shop", "ha-test"]
 class PostgresqlSpec:
     """Settings of every PostgreSQL server. pg_hba: lines that come before our own."""
 
-    parameters: Mapping[ParameterName, Parameter] = Field(
+    parameters: ProgramSettings = Field(
         default_factory=dict, description="postgresql.conf parameters, by name"
     )
     pg_hba: tuple[Line, ...] = Field(
@@ -86,7 +86,7 @@ PGBOUNCER_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSecti
     "pgbouncer",
     dict,
     "pgbouncer.ini parameters, by name",
-    annotation=Mapping[ParameterName, Parameter],
+    annotation=ProgramSettings,
     needs_servers=True,
     before="environment",
 )

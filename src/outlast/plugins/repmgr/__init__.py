@@ -1,6 +1,6 @@
 """PostgreSQL under repmgr and its daemon, repmgrd."""
 
-from outlast.registry import MachineProgram, Plugin
+from outlast.sdk import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     systems={"repmgr": ".system:SYSTEM"},

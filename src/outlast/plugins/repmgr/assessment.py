@@ -12,31 +12,24 @@ from dataclasses import replace
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.serialise import to_document
-from outlast.history.assessment import FindingKind, UntestedItem
-from outlast.plugins.postgres.failures import FailureCatalog, step
-from outlast.plugins.postgres.importers.synchronous import parse_standby_names
-from outlast.plugins.postgres.remedies import RemedyCatalog
-from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mode
-from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.section import REPMGR
-from outlast.systems.assessment import FailureMode, Remedy
+from outlast.sdk import ClusterSpec, FailureMode, FindingKind, Remedy, UntestedItem, to_document
 
 
-def replication_mode(spec: ClusterSpec) -> ReplicationMode:
+def replication_mode(spec: ClusterSpec) -> pg.ReplicationMode:
     """Return the mode in force. repmgr never changes ``synchronous_standby_names``, so it is always strict."""
-    mode = replace(stated_mode(spec), is_strict=True)
+    mode = replace(pg.stated_mode(spec), is_strict=True)
     with suppress(ValueError):
-        if names := parse_standby_names(mode.parameters.get("synchronous_standby_names", "")):
+        if names := pg.parse_standby_names(mode.parameters.get("synchronous_standby_names", "")):
             return replace(
                 mode, is_synchronous=True, is_quorum=names.quorum, count=names.count, fewest=names.count
             )
     return mode
 
 
-class RepmgrFailures(FailureCatalog):
+class RepmgrFailures(pg.FailureCatalog):
     """Adds the partitions in which a standby promotes itself beside a healthy primary."""
 
     def unseen_loop_s(self) -> float:
@@ -49,7 +42,7 @@ class RepmgrFailures(FailureCatalog):
             failure = self.survived(
                 "witness-sees-primary",
                 "The standbys cannot reach the primary, but the witness can",
-                step("net_partition", "primary", self.failover_s, kind="replication-only"),
+                pg.step("net_partition", "primary", self.failover_s, kind="replication-only"),
                 pinned=True,
             )
             blocked = "commits wait for a standby until the link is restored" if self.mode.waits else ""
@@ -58,7 +51,7 @@ class RepmgrFailures(FailureCatalog):
             failure = self.survived(
                 "standby-cut-off",
                 "The only standby is partitioned from the network",
-                step("net_partition", self.standbys[0].name, self.failover_s),
+                pg.step("net_partition", self.standbys[0].name, self.failover_s),
                 pinned=True,
             )
             yield replace(failure, origin="weakness", needs_manual_recovery=self.blocked_commits())
@@ -84,13 +77,13 @@ class RepmgrFailures(FailureCatalog):
         failure = self.replaced(
             "primary-power-off",
             "The primary loses power, and starts PostgreSQL when it boots",
-            step("host_power_off", "primary", "after_failover"),
+            pg.step("host_power_off", "primary", "after_failover"),
             pinned=True,
         )
         return replace(failure, drill=replace(failure.drill, duration_s=failure.drill.duration_s + delay_s))
 
 
-class RepmgrRemedies(RemedyCatalog):
+class RepmgrRemedies(pg.RemedyCatalog):
     """Adds repmgrd's fencing, its consensus on the primary, and its attempts to reconnect."""
 
     def for_lost_writes(self) -> Iterator[Remedy]:
@@ -196,7 +189,7 @@ class RepmgrRemedies(RemedyCatalog):
         """Yield what tells a standby that its primary is alive."""
         consensus = {"repmgr.primary_visibility_consensus": True}
         is_link_cut = any(entry.params.get("kind") == "replication-only" for entry in self.faults())
-        has_consensus = text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")
+        has_consensus = pg.text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")
         if is_link_cut and not has_consensus:
             yield Remedy(
                 consensus, "No standby is promoted while another node or the witness can reach the primary."

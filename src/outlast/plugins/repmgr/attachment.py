@@ -10,9 +10,9 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
 from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAccess, ManagerAttachment
 from outlast.plugins.attached.spec import as_name
-from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast.plugins.postgres import sdk as pg
 
+_TIMEOUT_S: Final = 10.0
 _HAS_REPMGR: Final = "SELECT 1 FROM pg_extension WHERE extname = 'repmgr'"
 _REPMGR_NODES: Final = """
 SELECT node_name, conninfo, type = 'primary' FROM repmgr.nodes WHERE active AND type <> 'witness' ORDER BY node_id
@@ -29,17 +29,17 @@ class RepmgrAttachment(ManagerAttachment):
 
     name = "repmgr"
 
-    async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
+    async def ask_server(self, connection: pg.Connection, dsn: str, found: Discovered) -> None:
         """Add the active nodes, if this database has the extension."""
-        if await fetch_within(connection, _HAS_REPMGR, LOOK_TIMEOUT_S):
-            nodes = await fetch_within(connection, _REPMGR_NODES, LOOK_TIMEOUT_S)
+        if await pg.fetch_within(connection, _HAS_REPMGR, _TIMEOUT_S):
+            nodes = await pg.fetch_within(connection, _REPMGR_NODES, _TIMEOUT_S)
             found.members = [_member(*node) for node in nodes]
 
     async def read_configuration(
-        self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
+        self, access: ManagerAccess, primary: pg.Connection, live: LiveConfiguration
     ) -> None:
         """Read the witness, priorities and locations, if the servers have repmgr and this user sees its table."""
-        if not await fetch_within(primary, _HAS_TRACE, LOOK_TIMEOUT_S):
+        if not await pg.fetch_within(primary, _HAS_TRACE, _TIMEOUT_S):
             return
         live.system, live.unseen = self.name, {}
         live.unseen[self.name, "failover"] = (
@@ -47,7 +47,7 @@ class RepmgrAttachment(ManagerAttachment):
             "default timeouts; add your repmgr.conf"
         )
         try:
-            rows = await fetch_within(primary, _ROLES, LOOK_TIMEOUT_S)
+            rows = await pg.fetch_within(primary, _ROLES, _TIMEOUT_S)
         except (psycopg.errors.UndefinedTable, psycopg.errors.InsufficientPrivilege):
             live.is_certain = False
             live.warnings.append(

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -16,27 +17,30 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.config.cluster import NodeSpec, without_node
-from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Host
-from outlast.pace import scaled
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.section import with_parameters
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers.operations import OperableServers
-from outlast.plugins.postgres.servers.server import PostgresServer, log_file
-from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START_TIMEOUT_S, RepmgrMember
-from outlast.plugins.streaming.settings import eligible
-from outlast.systems import maintenance, operator_log
-from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role
-from outlast.systems.wait import accepted, wait_for, wait_for_with_logs
+from outlast.sdk import (
+    ClusterError,
+    ClusterView,
+    Host,
+    HostError,
+    NodeSpec,
+    NodeView,
+    OutageModel,
+    Progress,
+    Role,
+    accepted,
+    operator_log,
+    scaled,
+    wait_for,
+    wait_for_with_logs,
+    without_node,
+)
 
 OPERATOR_LOOK_S: Final = 1.0
 REACH_TIMEOUT_S: Final = 10.0
+_STATUS_TIMEOUT_S: Final = 2.0
 
 _STATUS: Final = """
 SELECT coalesce(repmgr.repmgrd_is_running(), false), coalesce(repmgr.repmgrd_is_paused(), false),
@@ -53,10 +57,10 @@ class RepmgrStatus:
     primary: str | None
 
 
-class RepmgrCluster(OperableServers):
+class RepmgrCluster(pg.OperableServers):
     """Servers under repmgr, with or without a witness."""
 
-    _config_files = (*OperableServers._config_files, "*.conf")
+    _config_files = (*pg.OperableServers._config_files, "*.conf")
 
     @property
     def model(self) -> OutageModel:
@@ -66,7 +70,9 @@ class RepmgrCluster(OperableServers):
     def member(self, name: str) -> RepmgrMember:
         """Return a node or the witness."""
         return RepmgrMember(
-            PostgresServer(self.lab.hosts[name], settings.find(self.spec.version, postgres_origin(self.spec)))
+            pg.PostgresServer(
+                self.lab.hosts[name], settings.find(self.spec.version, pg.postgres_origin(self.spec))
+            )
         )
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
@@ -89,7 +95,7 @@ class RepmgrCluster(OperableServers):
             nodes.append(replace(shown, state=state) if state == "unmanaged" else shown)
         for witness in settings.witnesses(self.spec):
             state = _state(statuses.get(witness.name))
-            place = (witness.address, POSTGRES_PORT, self.published(witness.name))
+            place = (witness.address, pg.POSTGRES_PORT, self.published(witness.name))
             nodes.append(NodeView(witness.name, Role.MONITOR, *place, state, state == "running"))
         missing = self.missing(nodes, primary)
         paused = any(status.paused for status in statuses.values())
@@ -113,11 +119,15 @@ class RepmgrCluster(OperableServers):
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return a member's logs by name."""
         folder = self.lab.hosts[node].folder
-        return {DAEMON: folder / DAEMON_LOG, "repmgr": folder / COMMAND_LOG, "postgresql": log_file(folder)}
+        return {
+            DAEMON: folder / DAEMON_LOG,
+            "repmgr": folder / COMMAND_LOG,
+            "postgresql": pg.log_file(folder),
+        }
 
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return what process_ids can find on a member."""
-        return (DAEMON, POSTGRES)
+        return (DAEMON, "postgres")
 
     async def _statuses(self) -> dict[str, RepmgrStatus]:
         """Return the status of every member whose server answers."""
@@ -126,7 +136,7 @@ class RepmgrCluster(OperableServers):
         async def ask(name: str) -> None:
             with contextlib.suppress(psycopg.Error, OSError, HostError):
                 async with await self.connect(name, database=settings.DATABASE) as connection:
-                    [row] = await views.fetch_within(connection, _STATUS, LOOK_TIMEOUT_S)
+                    [row] = await pg.fetch_within(connection, _STATUS, _STATUS_TIMEOUT_S)
                     statuses[name] = RepmgrStatus(*row)
 
         await asyncio.gather(*(ask(member.name) for member in self._members_on()))
@@ -156,7 +166,7 @@ class RepmgrCluster(OperableServers):
                 steps.append("cloned it because the rejoin failed")
 
     async def _start(self, node: str, *, rejoin: bool) -> None:
-        if maintenance.is_out(self.lab.hosts[node]):
+        if node in await self.in_maintenance():
             return
         member = self.member(node)
         async with member.locked():
@@ -208,7 +218,7 @@ class RepmgrCluster(OperableServers):
 
     async def operate(self, say: Progress) -> None:
         """Until cancelled, take back each former primary once it can reach the other nodes and its delay is over."""
-        noticed_ns: dict[str, int] = {}
+        noticed_s: dict[str, float] = {}
         while True:
             await asyncio.sleep(OPERATOR_LOOK_S)
             view = await self.view()
@@ -216,10 +226,10 @@ class RepmgrCluster(OperableServers):
                 deposed = node.role is Role.PRIMARY and node.name != view.primary
                 fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
                 if not (deposed or fenced) or not self._may_rejoin(node.name):
-                    noticed_ns.pop(node.name, None)
+                    noticed_s.pop(node.name, None)
                     continue
-                waited_s = seconds_between(noticed_ns.setdefault(node.name, now_ns()), now_ns())
-                if waited_s < settings.rejoin_delay_s(self.spec):
+                since_s = noticed_s.setdefault(node.name, time.monotonic())
+                if time.monotonic() - since_s < settings.rejoin_delay_s(self.spec):
                     continue
                 standbys = (other.name for other in view.nodes if other.lsn is not None)
                 peer = view.primary or next(standbys, None)
@@ -307,11 +317,8 @@ class RepmgrCluster(OperableServers):
 
     async def _follow(self, node: NodeView, primary: str) -> None:
         """Have a standby or the witness follow a new primary; nothing for one that does not answer."""
-        if (
-            node.name == primary
-            or node.role is Role.PRIMARY
-            or node.state in ("unreachable", maintenance.STATE)
-        ):
+        is_away = node.state == "unreachable" or node.name in await self.in_maintenance()
+        if node.name == primary or node.role is Role.PRIMARY or is_away:
             return
         member = self.member(node.name)
         if node.role is Role.MONITOR:
@@ -324,7 +331,7 @@ class RepmgrCluster(OperableServers):
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
         """Write every member's files with these parameters and have the servers that run read them."""
-        self.spec = with_parameters(self.spec, parameters)
+        self.spec = pg.with_parameters(self.spec, parameters)
         await self._reconfigure()
 
     async def _reconfigure(self) -> None:
@@ -354,7 +361,7 @@ class RepmgrCluster(OperableServers):
         leaver, primary = self.node(node), await self._the_primary()
         if node in self.lab.hosts:
             await self.require_standby(node, "removed", must_be_on=False)
-            if self.spec.sync != "off" and eligible(self.spec, primary) == (node,):
+            if self.spec.sync != "off" and pg.eligible(self.spec, primary) == (node,):
                 raise ClusterError(
                     f"cannot remove {node}: it is the last standby, and sync={self.spec.sync} blocks writes without "
                     "a standby",

@@ -9,15 +9,13 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.config.importers.base import Source, shown
-from outlast.errors import ConfigError
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
 from outlast.plugins.compose.importer.server_settings import take_server_settings
 from outlast.plugins.compose.importer.variables import Text
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr.importer import take_repmgr_conf
+from outlast.sdk import ConfigError, Source, shown
 
 BITNAMI_VARIABLES: Final = {
     "REPMGR_RECONNECT_ATTEMPTS": ("reconnect_attempts", 3),
@@ -74,7 +72,7 @@ class RepmgrContainers:
             return ContainerRole(MANAGED, at, kind="witness", name=name or container.name)
         return ContainerRole(MANAGED, at, cluster=_first_partner(container, project), name=name)
 
-    def read(self, cluster: ContainerCluster, draft: Draft) -> None:
+    def read(self, cluster: ContainerCluster, draft: pg.Draft) -> None:
         """Take the primary, the witness, priorities, repmgrd's settings and the servers' parameters."""
         for witness in cluster.others.get("witness", [])[:1]:
             draft.service("witness", witness.name, witness.at)
@@ -88,7 +86,7 @@ class RepmgrContainers:
                     and not any(node.role == "primary" for node in draft.nodes)
                 ):
                     theirs[0].role = "primary"
-                    draft.read(Fact.ROLES, first.at)
+                    draft.read(pg.Fact.ROLES, first.at)
                     draft.accept(first.at, f"{theirs[0].name} starts as the primary")
             is_bitnami = "postgresql-repmgr" in container.labels or bool(
                 container.variable("REPMGR_PARTNER_NODES", "REPMGR_NODE_NETWORK_NAME")
@@ -104,7 +102,7 @@ class RepmgrContainers:
                     and not is_bitnami
                     and container is cluster.primary
                 ):
-                    draft.unknown(Fact.TIMING, "set in a repmgr.conf that was not found", container.at)
+                    draft.unknown(pg.Fact.TIMING, "set in a repmgr.conf that was not found", container.at)
                     draft.warn(
                         container.at,
                         f"the repmgr.conf of {container.name} was not found; import it as well, or use --set",
@@ -112,7 +110,7 @@ class RepmgrContainers:
         if missing := next(
             (name for name in cluster.primary.missing if re.search("repmgr.*conf|env|Dockerfile", name)), None
         ):
-            draft.unknown(Fact.TIMING, f"may be set in {missing}, which is missing", missing.at)
+            draft.unknown(pg.Fact.TIMING, f"may be set in {missing}, which is missing", missing.at)
         take_server_settings(cluster, draft)
 
 
@@ -141,7 +139,7 @@ def _configuration(container: Container) -> Source | None:
     )
 
 
-def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> bool:
+def _take_configuration(draft: pg.Draft, container: Container, node: pg.DraftNode) -> bool:
     source = _configuration(container)
     if source is None:
         return False
@@ -160,11 +158,11 @@ def _number(value: Text) -> int:
     return int(value)
 
 
-def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None:
+def _take_variables(draft: pg.Draft, container: Container, node: pg.DraftNode) -> None:
     """Take what Bitnami's image writes into repmgr.conf. A mounted file overrides it."""
 
     def take(value: Text, name: str, setting: int | str) -> None:
-        draft.take(value.at, ("repmgr", name), setting, precedence=Precedence.WEAK)
+        draft.take(value.at, ("repmgr", name), setting, precedence=pg.Precedence.WEAK)
 
     for variable, (name, default) in BITNAMI_VARIABLES.items():
         draft.default(("repmgr", name), default, _DEFAULT)

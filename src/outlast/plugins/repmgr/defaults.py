@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.servers.defaults import rendered_server, server_table, standby_connection
-from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import section, settings
-from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast.sdk import ClusterSpec, DefaultsTable, RenderedSettings
 
 _CONNECTION: Final = {
     "conninfo.tcp_user_timeout": "0",
@@ -21,7 +19,7 @@ _CONNECTION: Final = {
 REPMGR: Final = DefaultsTable(
     "repmgr",
     {
-        **{name: text(value) for name, value in settings.DEFAULTS.items()},
+        **{name: pg.text(value) for name, value in settings.DEFAULTS.items()},
         **_CONNECTION,
         "failover": "manual",
         "use_replication_slots": "no",
@@ -48,7 +46,6 @@ REPMGR: Final = DefaultsTable(
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     """Return the settings of repmgr and its servers, as on the first primary."""
-    files = {path: assignments(conf.decode()) for path, conf in settings.files(spec, spec.primary()).items()}
     options = {f"conninfo.{name}": value for name, value in settings.connection_options(spec).items()}
     stated = {
         *section.REPMGR.of(spec),
@@ -57,6 +54,6 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
         *(options if "conninfo" in section.REPMGR.of(spec) else ()),
     }
     return [
-        RenderedSettings(REPMGR, files[settings.CONF] | options, stated),
-        rendered_server(spec, files[settings.SERVER_CONF] | standby_connection(), server_table(major)),
+        RenderedSettings(REPMGR, settings._repmgr_conf(spec, spec.primary()) | options, stated),
+        pg.rendered_node(spec, settings._server_conf(spec, spec.primary()), major),
     ]

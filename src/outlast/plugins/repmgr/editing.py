@@ -8,33 +8,20 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
 from outlast.plugins.compose.editing import RECREATE, with_variables
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.conf_text import with_assignments
-from outlast.plugins.postgres.editing.editor import (
-    ConfigEditor,
-    NotEditableError,
-    SettingsChange,
-    Texts,
-    conf_value,
-)
-from outlast.plugins.postgres.importers.conf_file import read_conf
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.plugins.postgres.servers.server import quote
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr._fence import fence_command
 from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
 from outlast.plugins.repmgr.importer import RepmgrImporter
+from outlast.sdk import ConfigError, Source
 
 _FENCE: Final = "child_nodes_disconnect_command"
-_RESTART: Final = untested(
+_RESTART: Final = pg.untested(
     "While the primary is up, restart repmgrd on one node at a time. Check first that PostgreSQL does not run inside "
     "repmgrd's service, or it stops too: systemctl restart repmgrd"
 )
 # repmgrd connects to other nodes with the conninfo in the table repmgr.nodes, not with the one in their files.
-_REGISTER: Final = untested(
+_REGISTER: Final = pg.untested(
     "Store the new conninfo: run repmgr primary register --force on the primary, repmgr standby register --force on "
     "each standby, and repmgr witness register --force -h PRIMARY on a witness."
 )
@@ -44,7 +31,7 @@ _PATHS: Final = {
 }
 
 
-def _settings(change: SettingsChange) -> dict[str, JsonValue]:
+def _settings(change: pg.SettingsChange) -> dict[str, JsonValue]:
     """Return the lines that are the same in every repmgr.conf, which conninfo and the built-in fence are not."""
     stated = change.named("repmgr").items()
     return {
@@ -52,14 +39,14 @@ def _settings(change: SettingsChange) -> dict[str, JsonValue]:
     }
 
 
-def _stated_paths(change: SettingsChange) -> dict[str, dict[str, str]]:
+def _stated_paths(change: pg.SettingsChange) -> dict[str, dict[str, str]]:
     """Return the absolute pg_bindir and data_directory that each of the user's repmgr.conf files states."""
     paths = {}
     with change.snapshot.active():
         for file in list(change.snapshot.names.values()):
             with suppress(ConfigError):  # a script or a Compose file can contain such lines too
                 if RepmgrImporter().fits(source := Source.read(file)):
-                    lines = read_conf(source, Draft(ThisMachine())).values()
+                    lines = pg.read_conf(source, pg.Draft(pg.ThisMachine())).values()
                     paths[file] = {
                         one.name: one.value
                         for one in lines
@@ -68,41 +55,41 @@ def _stated_paths(change: SettingsChange) -> dict[str, dict[str, str]]:
     return paths
 
 
-def _fence_steps(change: SettingsChange) -> Iterator[str]:
+def _fence_steps(change: pg.SettingsChange) -> Iterator[str]:
     stated = _stated_paths(change)
     files = stated or {"the repmgr.conf of every node": {}}
     for file, paths in files.items():
         command = fence_command(*(paths.get(name, name.upper()) for name in _PATHS))
-        step = f"In {file}, set: {_FENCE}={quote(command)}"
-        yield step if len(paths) == len(_PATHS) else untested(step)
+        step = f"In {file}, set: {_FENCE}={pg.quote(command)}"
+        yield step if len(paths) == len(_PATHS) else pg.untested(step)
     for name, meaning in _PATHS.items():
         if any(name not in paths for paths in files.values()):
             yield f"Replace {name.upper()} with {meaning}."
     if 0 < len(stated) < len(change.before.nodes):
         yield "Do the same on the other nodes, each with its own paths."
-    yield untested(
+    yield pg.untested(
         "Make sure that no service manager or container runtime restarts PostgreSQL after the fence stops it."
     )
 
 
-class RepmgrEditor(ConfigEditor):
+class RepmgrEditor(pg.ConfigEditor):
     """The editor of repmgr.conf."""
 
     formats = ("repmgr",)
     is_always_strict = True
 
-    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+    def edits(self, sources: Sequence[Source], change: pg.SettingsChange) -> Iterator[pg.Texts]:
         """Change every node's file."""
         origins = {str(path[-1]): at for path, at in change.origins.items() if path[0] == "repmgr"}
-        yield with_assignments(sources, _settings(change), origins)
+        yield pg.with_assignments(sources, _settings(change), origins)
 
-    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+    def follow_up(self, sources: Sequence[Source], change: pg.SettingsChange) -> Sequence[str]:
         """Restart the daemon."""
         return ["Make this change on every node.", _RESTART]
 
-    def steps(self, change: SettingsChange) -> Sequence[str]:
+    def steps(self, change: pg.SettingsChange) -> Sequence[str]:
         """Name the lines."""
-        lines = [f"{name}={conf_value(value)}" for name, value in _settings(change).items()]
+        lines = [f"{name}={pg.conf_value(value)}" for name, value in _settings(change).items()]
         if options := change.named("repmgr").get("conninfo"):
             lines.append(f"{options} in conninfo")
         steps = [f"In the repmgr.conf of every node, set {', '.join(lines)}."] if lines else []
@@ -116,26 +103,26 @@ class RepmgrEditor(ConfigEditor):
             if path[1:] == ("priority",):
                 name = change.after.nodes[int(path[0])].name
                 steps.append(
-                    untested(
+                    pg.untested(
                         f"In the repmgr.conf of {name}, set priority={value}. Then run: repmgr standby register --force"
                     )
                 )
         return steps
 
 
-class BitnamiRepmgrEditor(ConfigEditor):
+class BitnamiRepmgrEditor(pg.ConfigEditor):
     """The editor of a Compose project of Bitnami's postgresql-repmgr."""
 
     formats = ("compose",)
 
-    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+    def edits(self, sources: Sequence[Source], change: pg.SettingsChange) -> Iterator[pg.Texts]:
         """Set the variables of each node's service."""
         names = {setting: variable for variable, (setting, _) in BITNAMI_VARIABLES.items()}
         settings = change.named("repmgr")
         if not settings or not settings.keys() <= names.keys():
-            raise NotEditableError
+            raise pg.NotEditableError
         yield with_variables(sources, change, {names[name]: value for name, value in settings.items()})
 
-    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+    def follow_up(self, sources: Sequence[Source], change: pg.SettingsChange) -> Sequence[str]:
         """Create the containers again."""
-        return [untested(RECREATE)]
+        return [pg.untested(RECREATE)]

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.importers.base import At
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.postgres.importers import bitnami_values as bitnami
-from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
 from outlast.plugins.postgres.importers.kubernetes import flag, take_pods, whole_number
 from outlast.plugins.postgres.importers.walk import Walk
+from outlast.sdk import At
 
 _SERVERS: Final = "postgresql"
 _NODES: Final = 3
@@ -52,7 +52,7 @@ def _take(walk: Walk, name: str) -> None:
     count = whole_number(walk, _SERVERS, "replicaCount")
     if count is None:
         count = len(draft.nodes) or _NODES
-        draft.assume(Fact.NODES, CHART_DEFAULT)
+        draft.assume(pg.Fact.NODES, CHART_DEFAULT)
     take_pods(draft, at, name or _SERVERS, count)
     if flag(walk, "witness", "create"):
         draft.service("witness", "witness", walk.at("witness", "create"))

@@ -11,18 +11,9 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.postgres.importers._harmless import LOGGING, is_volatile
-from outlast.plugins.postgres.importers._hba import REPLICATION
-from outlast.plugins.postgres.importers._records import NeededLogin
-from outlast.plugins.postgres.importers._topology import machine_of
-from outlast.plugins.postgres.importers.conf_file import connection_options, read_conf, version_in
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.importers.postgres import take_version
-from outlast.plugins.postgres.importers.postgresql_conf import IN_POSTGRESQL_CONF
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
+from outlast.sdk import Assignment, At, Source, shown
 
 _OF_NODE: Final = ("node_id", "node_name", "conninfo", "priority", "location", "failover")
 _TIMING: Final = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
@@ -73,14 +64,14 @@ class RepmgrImporter:
         names = set(re.findall(r"^[ \t]*(\w+)[ \t]*=", source.text, re.MULTILINE))
         return "conninfo" in names and bool(names & {"node_id", "node_name"})
 
-    def read(self, source: Source, draft: Draft) -> None:
+    def read(self, source: Source, draft: pg.Draft) -> None:
         """Take the node, or the witness, and its settings."""
         take_repmgr_conf(draft, source, None)
 
 
-def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> None:
+def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None) -> None:
     """Take a repmgr.conf. ``node`` is the node that it belongs to, or None to go by the file."""
-    lines = read_conf(source, draft)
+    lines = pg.read_conf(source, draft)
     named = lines.get("node_name") or lines.get("conninfo")
     if named is None and node is None:
         raise At(source.file, None, "").error(
@@ -88,9 +79,9 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
         )
     at = named.at if named else At(source.file, None, "")
     draft.claim("repmgr", 8, at)
-    draft.unknown(Fact.SYNC, IN_POSTGRESQL_CONF)
+    draft.unknown(pg.Fact.SYNC, pg.IN_POSTGRESQL_CONF)
     name = lines["node_name"].value if "node_name" in lines else ""
-    options = connection_options(lines["conninfo"].value) if "conninfo" in lines else {}
+    options = pg.connection_options(lines["conninfo"].value) if "conninfo" in lines else {}
     host, port = options.get("host") or options.get("hostaddr", ""), options.get("port", "5432")
     if node is None and "witness" in f"{name} {host}".lower():
         draft.service("witness", name or "witness", at)
@@ -123,7 +114,7 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
         _check_identity(draft, lines, options, connection)
 
 
-def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
+def _note_missing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> None:
     """Record what the lab sets although the file does not."""
     for name, command in _USUAL_COMMANDS.items():
         if name not in lines:
@@ -136,11 +127,11 @@ def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None
 
 
 def _check_identity(
-    draft: Draft, lines: Mapping[str, Assignment], options: Mapping[str, str], at: At
+    draft: pg.Draft, lines: Mapping[str, Assignment], options: Mapping[str, str], at: At
 ) -> None:
     """Record what would keep the other nodes from registering or reaching this one."""
     host, user = options.get("host") or options.get("hostaddr", ""), options.get("user")
-    if host.startswith("/") or machine_of(host) == "localhost":
+    if host.startswith("/") or pg.machine_of(host) == "localhost":
         draft.differ(
             at,
             "conninfo has no address that other hosts can reach",
@@ -148,17 +139,13 @@ def _check_identity(
         )
     if line := lines.get("node_id"):
         draft.expect_unique(line.at, f"the node_id {shown(line.value)}")
-    if (line := lines.get("data_directory")) and is_volatile(line.value):
-        draft.differ(line.at, "a reboot may empty this data directory", "the lab keeps its data")
-    if line:
-        draft.data_directories.setdefault("manager", {})[line.value.rstrip("/")] = line.at
+    if line := lines.get("data_directory"):
+        draft.expect_data_in(line.at, line.value)
     replicator = lines["replication_user"].value if "replication_user" in lines else user
     database = options.get("dbname") or user or "postgres"
-    draft.logins += [
-        NeededLogin("replication", REPLICATION, replicator),
-        NeededLogin("repmgr", database, user),
-        NeededLogin("repmgr", database, user, "own address"),
-    ]
+    draft.expect_login("replication", "replication", replicator)
+    draft.expect_login("repmgr", database, user)
+    draft.expect_login("repmgr", database, user, "own address")
 
 
 def _number(line: Assignment, least: int) -> int:
@@ -167,7 +154,7 @@ def _number(line: Assignment, least: int) -> int:
     return int(line.value)
 
 
-def _take_node(draft: Draft, node: DraftNode, lines: Mapping[str, Assignment]) -> None:
+def _take_node(draft: pg.Draft, node: pg.DraftNode, lines: Mapping[str, Assignment]) -> None:
     for name in ("node_id", "node_name", "conninfo"):
         if name in lines:
             draft.accept(lines[name].at, f"the node {node.name}")
@@ -181,7 +168,7 @@ def _take_node(draft: Draft, node: DraftNode, lines: Mapping[str, Assignment]) -
         draft.accept(line.at, f"used as the location of {node.name}")
 
 
-def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: At) -> None:
+def _take_failover(draft: pg.Draft, node: pg.DraftNode, line: Assignment | None, at: At) -> None:
     """Take the failover mode. A lab has one for all nodes, so a manual node among automatic ones gets priority 0."""
     mode = line.value.lower() if line else "manual"
     at = line.at if line else at
@@ -195,7 +182,7 @@ def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: A
             draft.warnings[:] = [
                 one for one in draft.warnings if not one.text.startswith("failover is manual")
             ]
-        draft.take(at, _FAILOVER, mode, precedence=Precedence.FILE + 1)
+        draft.take(at, _FAILOVER, mode, precedence=pg.Precedence.FILE + 1)
     elif before == "automatic":
         never = [node]
     else:
@@ -216,7 +203,7 @@ def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: A
         )
 
 
-def _take_connection(draft: Draft, options: Mapping[str, str], at: At) -> None:
+def _take_connection(draft: pg.Draft, options: Mapping[str, str], at: At) -> None:
     kept = " ".join(f"{name}={options[name]}" for name in settings.CONNECTION_MAXIMA if name in options)
     if kept:
         draft.take(at, ("repmgr", "conninfo"), kept)
@@ -227,7 +214,7 @@ def _take_connection(draft: Draft, options: Mapping[str, str], at: At) -> None:
         draft.differ(at, f"conninfo has the option {shown(name)}", "the lab omits it")
 
 
-def _default_timing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
+def _default_timing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> None:
     for name in _TIMING:
         key, default = ("repmgr", name), settings.DEFAULTS[name]
         if name in lines:
@@ -242,7 +229,7 @@ def _default_timing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> No
             )
 
 
-def _take_setting(draft: Draft, line: Assignment) -> None:
+def _take_setting(draft: pg.Draft, line: Assignment) -> None:
     name, at = line.name, line.at
     if name in _HOOKS or name in _USUAL_COMMANDS:
         if name in _USUAL_COMMANDS and re.fullmatch(
@@ -260,8 +247,8 @@ def _take_setting(draft: Draft, line: Assignment) -> None:
                 at,
                 f"the lab does not run your {name}, so any fencing or rerouting that it performs is not tested",
             )
-    elif name in ("pg_bindir", "data_directory") and (version := version_in(line.value)):
-        take_version(draft, version, at)
+    elif name in ("pg_bindir", "data_directory") and (version := pg.version_in(line.value)):
+        pg.take_version(draft, version, at)
     elif name == "use_replication_slots":
         note = draft.accept if _SWITCHES.get(line.value.lower()) else draft.change
         note(at, _SLOTS)
@@ -271,7 +258,7 @@ def _take_setting(draft: Draft, line: Assignment) -> None:
         draft.leave_out(
             at,
             "this repmgr setting is not used in the lab",
-            harmless=name in _HARMLESS or bool(LOGGING.fullmatch(name)) or not line.value,
+            harmless=name in _HARMLESS or pg.is_harmless_key(("repmgr", name)) or not line.value,
         )
         if name in _DELAYS and re.match(r"0*[1-9]", line.value):
             draft.warn(at, f"the lab does not support {name}")

@@ -9,13 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.files import exclusive_lock
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr.settings import CONF, DATABASE, ELECTION_S, FENCED, HOME, conninfo
-from outlast.systems.wait import wait_for
+from outlast.sdk import ClusterError, Program, exclusive_lock, wait_for
 
 DAEMON: Final = "repmgrd"
 DAEMON_LOG: Final = "log/repmgrd.log"
@@ -29,7 +25,7 @@ COMMAND_TIMEOUT_S: Final = 300.0
 class RepmgrMember:
     """A server under repmgr. Every method that acts raises ClusterError with the program's own words."""
 
-    server: PostgresServer
+    server: pg.PostgresServer
 
     @property
     def fence_mark(self) -> Path:
@@ -125,4 +121,4 @@ class RepmgrMember:
         link = Program("ln", ["ln", "-sfn", str(host.folder), HOME], COMMAND_LOG)
         await host.run(link, timeout_s=START_TIMEOUT_S)
         argv = [self.server.install.program(name), "-f", f"{HOME}/{CONF}", *arguments]
-        return Program(name, argv, DAEMON_LOG, {"PGPASSFILE": str(self.server.passfile)}, POSTGRES_UID)
+        return Program(name, argv, DAEMON_LOG, {"PGPASSFILE": str(self.server.passfile)}, pg.POSTGRES_UID)

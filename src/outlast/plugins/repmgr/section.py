@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.fields import Parameter, ParameterName
-from outlast.config.sections import ClusterSection
+from outlast.sdk import ClusterSection, ProgramSettings
 
-REPMGR: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
+REPMGR: Final[ClusterSection[ProgramSettings]] = ClusterSection(
     "repmgr",
     dict,
     "repmgr.conf settings for failover, fencing and connections",
-    annotation=Mapping[ParameterName, Parameter],
+    annotation=ProgramSettings,
 )

@@ -13,19 +13,10 @@ from typing import Final
 from psycopg import ProgrammingError
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.config.document import did_you_mean
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
-from outlast.plugins.postgres.builds.packages import postgres_package_hint
-from outlast.plugins.postgres.servers import settings as servers
-from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr._fence import fence_command
 from outlast.plugins.repmgr.section import REPMGR
-from outlast.plugins.streaming.promotion import synchronous_standby_names
-from outlast.plugins.streaming.settings import eligible
-from outlast.systems.base import OutageModel
+from outlast.sdk import ClusterSpec, NodeSpec, OutageModel, ServiceSpec, UnavailableError, did_you_mean
 
 Member = NodeSpec | ServiceSpec
 """A node or the witness."""
@@ -102,14 +93,14 @@ _CHOICES: Final = {
 }
 
 
-def find(version: int | None, origin: Origin = None) -> PostgresInstall:
+def find(version: int | None, origin: pg.Origin = None) -> pg.PostgresInstall:
     """Return the newest PostgreSQL that has repmgr, of a major version if one is given. Raises UnavailableError."""
-    for install in installed(origin):
+    for install in pg.installed(origin):
         if version in (None, install.major) and install.bin_dir / "repmgrd" in install.programs():
             return install
     raise UnavailableError(
         f"repmgr is not installed{f' for PostgreSQL {version}' if version else ''}",
-        hint=postgres_package_hint("-repmgr", version),
+        hint=pg.postgres_package_hint("-repmgr", version),
     )
 
 
@@ -130,7 +121,7 @@ def illegal(spec: ClusterSpec) -> str | None:
             return f"repmgr.{name} cannot be set; {did_you_mean(name, DEFAULTS)}"
         default = DEFAULTS[name]
         choices = ("on", "off", "yes", "no") if isinstance(default, bool) else _CHOICES.get(name)
-        if choices and servers.text(value) not in choices:
+        if choices and pg.text(value) not in choices:
             return f"repmgr.{name} must be one of {', '.join(choices)}, got {value}"
         if type(default) is int and not (type(value) is int and value >= min(default, 1)):
             return f"repmgr.{name} must be an integer of at least {min(default, 1)}, got {value}"
@@ -200,13 +191,11 @@ def rejoin_delay_s(spec: ClusterSpec) -> int:
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
     values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **REPMGR.of(spec)}
     if values["child_nodes_disconnect_command"] == "fence":
-        command = fence_command(str(find(spec.version, postgres_origin(spec)).bin_dir), f"{HOME}/data")
+        command = fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
         # The mark only tells the simulated operator that there is a node to rejoin.
         values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
-        name: servers.text(value)
-        for name, value in values.items()
-        if name not in ("rejoin_delay", "conninfo")
+        name: pg.text(value) for name, value in values.items() if name not in ("rejoin_delay", "conninfo")
     }
 
 
@@ -235,13 +224,13 @@ def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
     """Return a member's configuration files, by path below its host's folder."""
     contents = {CONF: _repmgr_conf(spec, member), SERVER_CONF: _server_conf(spec, member)}
     return {
-        path: "".join(f"{name} = {quote(value)}\n" for name, value in values.items()).encode()
+        path: "".join(f"{name} = {pg.quote(value)}\n" for name, value in values.items()).encode()
         for path, values in contents.items()
     }
 
 
 def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
-    install = find(spec.version, postgres_origin(spec))
+    install = find(spec.version, pg.postgres_origin(spec))
     repmgr = f"{install.program('repmgr')} -f {HOME}/{CONF}"
     # A witness belongs where the primary is: standbys elsewhere promote only while they see that location.
     placed = member if isinstance(member, NodeSpec) else spec.primary()
@@ -254,7 +243,7 @@ def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
         "data_directory": f"{HOME}/data",
         "pg_bindir": str(install.bin_dir),
         "pg_ctl_options": f"-l {HOME}/log/postgresql.log",
-        "replication_user": servers.REPLICATOR,
+        "replication_user": pg.REPLICATOR,
         "use_replication_slots": "yes",
         "promote_command": f"{repmgr} standby promote",
         "follow_command": f"{repmgr} standby follow --upstream-node-id=%n",
@@ -263,10 +252,10 @@ def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
 
 
 def _server_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
-    parameters = {**(_FAST_SERVERS if spec.profile == "fast" else {}), **servers.server_parameters(spec)}
+    parameters = {**(_FAST_SERVERS if spec.profile == "fast" else {}), **pg.server_parameters(spec)}
     libraries = filter(None, ("repmgr", parameters.get("shared_preload_libraries")))
-    parameters |= {"shared_preload_libraries": ",".join(libraries), NODE_SETTING: member.name}
+    parameters |= {"shared_preload_libraries": ",".join(libraries), pg.NODE_SETTING: member.name}
     if isinstance(member, ServiceSpec):
         return parameters | {"archive_mode": "off"}
-    standbys = synchronous_standby_names(spec.sync, eligible(spec, member.name), spec.sync_standbys)
+    standbys = pg.synchronous_standby_names(spec.sync, pg.eligible(spec, member.name), spec.sync_standbys)
     return {"synchronous_standby_names": standbys, **parameters}

@@ -11,33 +11,33 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.base import Lab
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming, password
-from outlast.plugins.postgres.servers.parameter_check import refused_parameters
-from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb, run_single_user
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
-from outlast.plugins.postgres.system import PostgresSystem
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.cluster import RepmgrCluster
 from outlast.plugins.repmgr.member import RepmgrMember
 from outlast.plugins.repmgr.tuning import KNOB
 from outlast.plugins.repmgr.weaknesses import WEAKNESSES
-from outlast.systems import credentials
-from outlast.systems.base import Progress, Role
-from outlast.systems.builds import printed_version
-from outlast.systems.on_demand import on_demand
-from outlast.systems.service import SystemService
-from outlast.systems.system import publish
-from outlast.systems.wait import wait_for, wait_for_with_logs
+from outlast.sdk import (
+    ClusterSpec,
+    Lab,
+    NodeSpec,
+    Progress,
+    Role,
+    ServiceSpec,
+    SystemService,
+    UnavailableError,
+    credentials,
+    on_demand,
+    printed_version,
+    publish,
+    wait_for,
+    wait_for_with_logs,
+)
 
 TIMEOUT_S: Final = 90.0
 
 
-class RepmgrSystem(PostgresSystem[RepmgrCluster]):
+class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
     """PostgreSQL managed by repmgr, with automatic failover by repmgrd."""
 
     name = "repmgr"
@@ -61,7 +61,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
-        return settings.illegal(spec) or refused_parameters(spec, settings.find)
+        return settings.illegal(spec) or pg.refused_parameters(spec, settings.find)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
@@ -82,17 +82,17 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
         members: tuple[settings.Member, ...] = (*spec.nodes, *settings.witnesses(spec))
-        return {member.name: POSTGRES_PORT for member in members}
+        return {member.name: pg.POSTGRES_PORT for member in members}
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> RepmgrCluster:
         """Put the cluster on a fresh lab and return once its primary takes writes."""
-        users = (SUPERUSER, REPLICATOR, settings.USER, spec.user)
+        users = (pg.SUPERUSER, pg.REPLICATOR, settings.USER, spec.user)
         cluster = RepmgrCluster(lab, spec, credentials.generate(lab.folder, users))
         progress("starting PostgreSQL")
         for node in spec.nodes:
             await cluster.join_host(node)
         servers = {node.name: cluster.member(node.name).server for node in spec.nodes}
-        await make_data(lab, spec, cluster.credentials, servers, TIMEOUT_S, roles=_own_database(cluster))
+        await pg.make_data(lab, spec, cluster.credentials, servers, TIMEOUT_S, roles=_own_database(cluster))
         primary = await _configured(cluster, spec.primary().name)
         await primary.start_server()
         await primary.run("primary", "register")
@@ -112,9 +112,9 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
 
         await wait_for_with_logs(missing, TIMEOUT_S, "the cluster to become healthy", cluster, names)
 
-    def postgres(self, spec: ClusterSpec) -> PostgresInstall:
+    def postgres(self, spec: ClusterSpec) -> pg.PostgresInstall:
         """Return a PostgreSQL that has the extension."""
-        return settings.find(spec.version, postgres_origin(spec))
+        return settings.find(spec.version, pg.postgres_origin(spec))
 
     async def reported_versions(self, cluster: RepmgrCluster) -> Mapping[str, str]:
         """Add the version of repmgr."""
@@ -125,14 +125,14 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
 def _own_database(cluster: RepmgrCluster) -> list[str]:
     """Return the statements that make repmgr's role and database."""
     return [
-        f"CREATE ROLE {settings.USER} SUPERUSER LOGIN {password(cluster.credentials, settings.USER)}",
+        f"CREATE ROLE {settings.USER} SUPERUSER LOGIN {pg.password(cluster.credentials, settings.USER)}",
         f"CREATE DATABASE {settings.DATABASE} OWNER {settings.USER}",
     ]
 
 
 async def _configured(cluster: RepmgrCluster, name: str) -> RepmgrMember:
     member, spec = cluster.member(name), cluster.spec
-    hba = [*hba_lines(spec), f"host replication {settings.USER} {spec.subnet} scram-sha-256"]
+    hba = [*pg.hba_lines(spec), f"host replication {settings.USER} {spec.subnet} scram-sha-256"]
     await member.server.configure({"include": f"../{settings.SERVER_CONF}"}, hba)
     return member
 
@@ -140,12 +140,12 @@ async def _configured(cluster: RepmgrCluster, name: str) -> RepmgrMember:
 async def _add_standby(cluster: RepmgrCluster, node: NodeSpec) -> None:
     primary, slot = cluster.spec.primary(), settings.slot_name(cluster.spec, node)
     standby = await _configured(cluster, node.name)
-    await standby.server.become_standby_of(primary.address, REPLICATOR, slot)
+    await standby.server.become_standby_of(primary.address, pg.REPLICATOR, slot)
     async with await cluster.connect(primary.name, timeout_s=TIMEOUT_S) as connection:
         await connection.execute("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
         await standby.start_server()
         await wait_for(
-            lambda: not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to start streaming"
+            lambda: pg.not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to start streaming"
         )
     await standby.run("standby", "register", "--wait-sync")
 
@@ -158,13 +158,11 @@ async def _add_witness(cluster: RepmgrCluster, witness: ServiceSpec) -> None:
     for path, content in settings.files(spec, witness).items():
         await host.put(path, content)
     await publish(lab, spec, SYSTEM.ports(spec), witness)
-    server = cluster.member(witness.name).server
-    await initdb(lab, server.install, server.data, checksums=spec.checksums)
     statements = [
-        f"ALTER ROLE {SUPERUSER} {password(cluster.credentials, SUPERUSER)}",
+        f"ALTER ROLE {pg.SUPERUSER} {pg.password(cluster.credentials, pg.SUPERUSER)}",
         *_own_database(cluster),
     ]
-    await run_single_user(lab, server.install, server.data, statements, TIMEOUT_S)
+    await pg.make_witness_data(lab, spec, cluster.member(witness.name).server, statements, TIMEOUT_S)
     member = await _configured(cluster, witness.name)
     await member.start_server()
     await member.run("witness", "register", "-d", settings.conninfo(spec.primary().address))

@@ -5,6 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins.postgres.traits import SERVER_TRAITS
+from outlast.plugins.postgres import sdk as pg
 
-TRAITS: Final = replace(SERVER_TRAITS, builds=("postgres", "repmgr"))
+TRAITS: Final = replace(pg.SERVER_TRAITS, builds=("postgres", "repmgr"))

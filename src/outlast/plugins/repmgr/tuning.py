@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
 from outlast.plugins.repmgr import settings
-from outlast.systems.tuning import Knob
+from outlast.sdk import ClusterSpec, Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
-from outlast.systems.weaknesses import Expected, Weakness
+from outlast.plugins.postgres import sdk as pg
+from outlast.sdk import Expected, Weakness
 
 WEAKNESSES: Final = (
-    *SERVER_WEAKNESSES,
+    *pg.PostgresSystem.weaknesses,
     Weakness(
         "candidate-behind",
         Expected(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.servers.defaults import rendered_server, server_table, standby_connection
+from outlast.plugins.postgres.servers.defaults import rendered_node
 from outlast.plugins.streaming import settings
 from outlast.systems.defaults import RenderedSettings
 
@@ -12,4 +12,4 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     """Return the settings of the servers, as on the first primary."""
     node = spec.primary()
     parameters = settings.parameters(spec, node, settings.eligible(spec, node.name))
-    return [rendered_server(spec, parameters | standby_connection(), server_table(major))]
+    return [rendered_node(spec, parameters, major)]

@@ -5,11 +5,14 @@ Kept to small modules, because Pgpool-II's failover command starts anew for ever
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from outlast.errors import ClusterError
+from outlast.plugins.postgres.servers._standby_names import (
+    synchronous_standby_names as synchronous_standby_names,
+)
 
 HELD_TIMELINE: Final = (
     "(SELECT max(('x' || left(name, 8))::bit(32)::int) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$')"
@@ -70,15 +73,3 @@ def needs_catch_up(held: Mapping[str, Held], priorities: Mapping[str, int]) -> t
         return None
     source = max(held, key=lambda name: held[name])
     return (first, source) if held[first] < held[source] else None
-
-
-def synchronous_standby_names(sync: str, standbys: Iterable[str], count: int = 1) -> str:
-    """Return the setting by which a commit waits for count of the standbys; "" where it waits for nobody.
-
-    With ``on``, a commit waits for no more standbys than are listed.
-    """
-    names = ['"' + name + '"' for name in standbys]
-    if sync == "off" or not names:
-        return ""
-    number = min(count, len(names)) if sync == "on" else count
-    return f"{'ANY' if sync == 'quorum' else 'FIRST'} {number} ({', '.join(names)})"

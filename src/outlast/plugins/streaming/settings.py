@@ -10,6 +10,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import settings as servers
+from outlast.plugins.postgres.servers.settings import eligible as eligible
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.systems.base import OutageModel
 
@@ -52,11 +53,6 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
         f"{seen_s:g} s for the simulated operator to detect the failure ({pace.bad_looks} failed probes, "
         f"{pace.look_s:g} s apart) + {MARGIN_S:g} s",
     )
-
-
-def eligible(spec: ClusterSpec, primary: str) -> tuple[str, ...]:
-    """Return the standbys that writes on primary may wait for: all but those that only serve reads."""
-    return tuple(node.name for node in spec.nodes if node.name != primary and node.role != "read-only")
 
 
 def candidates(spec: ClusterSpec, primary: str) -> dict[str, int]:

@@ -16,7 +16,8 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, ImportNote, shown
 from outlast.config.overrides import parse_override
 from outlast.history._lab_differences import LabDifference
-from outlast.plugins.postgres.importers._records import FileCopy, HbaRules, NeededLogin
+from outlast.plugins.postgres.importers._harmless import is_volatile
+from outlast.plugins.postgres.importers._records import FileCopy, HbaRules, LoginOrigin, NeededLogin
 from outlast.plugins.postgres.importers.evidence import (
     Basis,
     Caveat,
@@ -169,6 +170,18 @@ class DraftState:
         """Record a value that must be equal in all copies of the current file. It is never printed."""
         if self._copy is not None:
             self._copy.values[key] = (value, at)
+
+    def expect_login(
+        self, purpose: str, database: str, user: str | None, origin: LoginOrigin = "peer"
+    ) -> None:
+        """Record a connection of the manager. It is a difference if the user's pg_hba.conf rejects it."""
+        self.logins.append(NeededLogin(purpose, database, user, origin))
+
+    def expect_data_in(self, at: At, directory: str) -> None:
+        """Record the manager's data directory, which must survive a reboot and match postgresql.conf."""
+        if is_volatile(directory):
+            self.differ(at, "a reboot may empty this data directory", "the lab keeps its data")
+        self.data_directories.setdefault("manager", {})[directory.rstrip("/")] = at
 
     def default(self, to: Path, value: JsonValue, reason: str) -> None:
         """Set a key unless a file states it. The reason is a phrase, such as "HAProxy's default"."""

@@ -18,6 +18,7 @@ from outlast.plugins.postgres.servers.seed import (
     SUPERUSER,
     cached_seed,
     copy_seed,
+    initdb,
     make_seed,
     run_single_user,
 )
@@ -66,6 +67,14 @@ async def make_empty_data(
     """Give a server without data the cluster's roles and an empty database, in its version. Raises ClusterError."""
     await copy_seed(lab, await the_seed(lab, spec, server.install), server.data)
     await _create_roles(lab, spec, passwords, server, timeout_s, ())
+
+
+async def make_witness_data(
+    lab: Lab, spec: ClusterSpec, server: PostgresServer, statements: Sequence[str], timeout_s: float
+) -> None:
+    """Create a data directory with its own system identifier, and run SQL in it before its server starts."""
+    await initdb(lab, server.install, server.data, checksums=spec.checksums)
+    await run_single_user(lab, server.install, server.data, statements, timeout_s)
 
 
 async def the_seed(lab: Lab, spec: ClusterSpec, install: PostgresInstall) -> Path:

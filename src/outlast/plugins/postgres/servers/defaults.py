@@ -117,3 +117,8 @@ def standby_connection() -> dict[str, str]:
 def rendered_backup(spec: ClusterSpec) -> RenderedSettings:
     """Return the settings of pgBackRest."""
     return RenderedSettings(PGBACKREST, global_options(spec, Path()), PGBACKREST_SECTION.of(spec))
+
+
+def rendered_node(spec: ClusterSpec, parameters: Mapping[str, str], major: int) -> RenderedSettings:
+    """Return a ``PostgresServer``'s parameters for ``rendered_programs``. Reports list those that are not defaults."""
+    return rendered_server(spec, {**parameters, **standby_connection()}, server_table(major))

@@ -94,3 +94,8 @@ def text(value: object) -> str:
     if isinstance(value, bool):
         return "on" if value else "off"
     return str(value)
+
+
+def eligible(spec: ClusterSpec, primary: str) -> tuple[str, ...]:
+    """Return the standbys that writes on primary may wait for: all but those that only serve reads."""
+    return tuple(node.name for node in spec.nodes if node.name != primary and node.role != "read-only")

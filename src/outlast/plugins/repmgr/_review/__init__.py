@@ -6,9 +6,9 @@ import re
 from dataclasses import replace
 from typing import Final
 
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.postgres._review.model import FileReview, ReviewedNode
 from outlast.plugins.postgres._review.servers import check_server, check_sync_names
-from outlast.plugins.postgres.importers.conf_file import connection_options
 
 _VITAL: Final = (
     *("node_id", "node_name", "data_directory", "failover", "priority", "location", "promote_command"),
@@ -30,7 +30,7 @@ def check(review: FileReview) -> None:
                 review.add("repmgr-no-sudo", command)
     endpoints = []
     for file in data:
-        options, parameters = connection_options(file["conninfo"].text), review.on(file.host, "postgresql")
+        options, parameters = pg.connection_options(file["conninfo"].text), review.on(file.host, "postgresql")
         user, host = options.get("user", ""), review.machine(options.get("host", ""))
         review.apply("repmgr", file, two_nodes=is_complete and len(files) == 2)
         review.apply("repmgr-server", parameters, slots=file["use_replication_slots"].is_on)
