@@ -66,6 +66,7 @@ nav:
       - reference/workloads.md
       - reference/checks.md
       - reference/python.md
+      - reference/postgres-sdk.md
       - reference/schemas.md
       - reference/json.md
       - reference/consistency-models.md

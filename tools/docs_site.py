@@ -174,6 +174,17 @@ def python() -> str:
     return f"# Python API\n\n{how}\n\n" + "".join(f"::: outlast.{name}\n\n" for name in (*names, *judged))
 
 
+def postgres_sdk() -> str:
+    """Return the interface for PostgreSQL managers, in the sections of its stub."""
+    stub = (ROOT / "src/outlast/plugins/postgres/sdk.pyi").read_text()
+    options = "    options: {heading_level: 3, show_root_full_path: false}"
+    draft = "::: outlast.plugins.postgres.importers.draft\n    options: {members: false, show_root_heading: false}"
+    body = re.sub(r"from (\S+) import (\w+).*", rf"\n::: \1.\2\n{options}\n", stub[stub.index("## ") :])
+    body = body.replace("## Import files", f"## Import files\n\n{draft}")
+    how = "Import these names from `outlast.plugins.postgres.sdk`. See [Write a plugin](../contributing/plugins.md)."
+    return f"# PostgreSQL manager SDK\n\n{how}\n\n{body}"
+
+
 REFERENCE: Final[Mapping[str, Callable[[], str]]] = {
     "commands": commands,
     "drills": drills,
@@ -185,6 +196,7 @@ REFERENCE: Final[Mapping[str, Callable[[], str]]] = {
     "isolation-levels": isolation_levels,
     "schemas": schemas,
     "python": python,
+    "postgres-sdk": postgres_sdk,
 }
 
 

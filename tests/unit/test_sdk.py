@@ -12,6 +12,7 @@ import pytest
 
 from outlast import sdk
 from outlast.contract import CheckContract, sketch_history
+from outlast.plugins.postgres import sdk as pg
 from outlast.systems.base import CAPABILITIES
 
 ROOT = Path(__file__).parents[2]
@@ -24,6 +25,17 @@ def test_every_name_of_the_stub_can_be_imported() -> None:
     assert sorted(names) == dir(sdk)
     assert all(getattr(sdk, name) is not None for name in names)
     assert {protocol.__name__ for protocol in CAPABILITIES.values()} <= set(names)
+
+
+def test_every_name_for_postgresql_managers_can_be_imported() -> None:
+    names = re.findall(r" as (\w+)", (ROOT / "src/outlast/plugins/postgres/sdk.pyi").read_text())
+    assert sorted(names) == dir(pg)
+    assert all(getattr(pg, name) is not None for name in names)
+
+
+def test_the_traits_of_a_manager_load_no_database_driver() -> None:
+    code = "import sys, outlast.plugins.repmgr.traits; assert 'psycopg' not in sys.modules"
+    subprocess.run([sys.executable, "-c", code], check=True)
 
 
 def test_an_unknown_name_is_an_import_error() -> None:
@@ -53,7 +65,7 @@ def test_the_names_that_the_page_lists_for_postgresql_can_be_imported() -> None:
     rows = re.findall(r"\| `(outlast\.plugins\.[\w.]+)` \| (.*) \|", PAGE)
     assert rows
     for module, names in rows:
-        assert set(re.findall(r"\w+", names)) <= set(vars(import_module(module))), module
+        assert set(re.findall(r"\w+", names)) <= set(dir(import_module(module))), module
 
 
 def test_the_page_names_every_capability() -> None:

@@ -102,10 +102,6 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
             return f"{error.message} ({error.hint})"
         return self.illegal(spec)
 
-    def attach(self, lab: Lab, spec: ClusterSpec) -> PgAutoFailoverCluster:
-        """Return the cluster that runs in a lab that was deployed before."""
-        return PgAutoFailoverCluster(lab, spec, credentials.load(lab.folder))
-
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
         names = [*(node.name for node in spec.nodes), settings.monitor(spec).name]

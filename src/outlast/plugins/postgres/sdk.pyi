@@ -31,9 +31,7 @@ from outlast.plugins.postgres.servers.server import quote as quote
 from outlast.plugins.postgres.section import with_parameters as with_parameters
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters as refused_parameters
 from outlast.plugins.postgres.servers.defaults import rendered_node as rendered_node
-from outlast.plugins.postgres.servers._standby_names import (
-    synchronous_standby_names as synchronous_standby_names,
-)
+from outlast.plugins.postgres.servers._sync import synchronous_standby_names as synchronous_standby_names
 
 ## Assess a cluster
 from outlast.plugins.postgres.failures import FailureCatalog as FailureCatalog
@@ -45,7 +43,7 @@ from outlast.plugins.postgres.importers.synchronous import parse_standby_names a
 
 ## Import files
 from outlast.plugins.postgres.importers.draft import Draft as Draft
-from outlast.plugins.postgres.importers.draft import DraftNode as DraftNode
+from outlast.plugins.postgres.importers.draft_state import DraftNode as DraftNode
 from outlast.plugins.postgres.importers.evidence import Fact as Fact
 from outlast.plugins.postgres.importers.evidence import Precedence as Precedence
 from outlast.plugins.postgres.importers.conf_file import read_conf as read_conf

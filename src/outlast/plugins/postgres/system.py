@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.history.assessment import UntestedItem
+from outlast.hosts.base import Lab
 from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres._own_data.load import load_data
 from outlast.plugins.postgres.backups import backup
@@ -26,6 +27,7 @@ from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
 from outlast.report.postgresql_version import RAN
+from outlast.systems import credentials
 from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
 from outlast.systems.base import Progress
 from outlast.systems.defaults import RenderedSettings
@@ -86,6 +88,10 @@ class PostgresSystem(System[ClusterT]):
         prepared = backup.with_archive(provided, folder)
         require_extensions(prepared, places)
         return prepared
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> ClusterT:
+        """Return ``cluster_type(lab, spec, credentials)`` for a lab that is already deployed."""
+        return self.cluster_type(lab, spec, credentials.load(lab.folder))  # type: ignore[call-arg]
 
     def _needs_own_build(self, spec: ClusterSpec) -> bool:
         return self.needs_extension

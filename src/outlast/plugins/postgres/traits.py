@@ -7,4 +7,4 @@ from typing import Final
 from outlast.config.traits import SystemTraits
 
 SERVER_TRAITS: Final = SystemTraits(node_prefix="pg-node", has_servers=True, builds=("postgres",))
-"""What a manager of PostgreSQL servers starts from, with ``dataclasses.replace``."""
+"""The traits to register for a PostgreSQL manager. Adjust them with ``dataclasses.replace``."""

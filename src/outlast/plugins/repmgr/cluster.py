@@ -17,26 +17,10 @@ from typing import Final
 
 import psycopg
 
+from outlast import sdk
 from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START_TIMEOUT_S, RepmgrMember
-from outlast.sdk import (
-    ClusterError,
-    ClusterView,
-    Host,
-    HostError,
-    NodeSpec,
-    NodeView,
-    OutageModel,
-    Progress,
-    Role,
-    accepted,
-    operator_log,
-    scaled,
-    wait_for,
-    wait_for_with_logs,
-    without_node,
-)
 
 OPERATOR_LOOK_S: Final = 1.0
 REACH_TIMEOUT_S: Final = 10.0
@@ -63,7 +47,7 @@ class RepmgrCluster(pg.OperableServers):
     _config_files = (*pg.OperableServers._config_files, "*.conf")
 
     @property
-    def model(self) -> OutageModel:
+    def model(self) -> sdk.OutageModel:
         """What repmgrd's settings promise."""
         return settings.outage_model(self.spec)
 
@@ -75,13 +59,13 @@ class RepmgrCluster(pg.OperableServers):
             )
         )
 
-    def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
+    def node_files(self, node: sdk.NodeSpec, host: sdk.Host) -> Mapping[str, bytes]:
         """Return the passwords, repmgr.conf and the server's parameters."""
         return {**super().node_files(node, host), **settings.files(self.spec, node)}
 
     # looking
 
-    async def view(self) -> ClusterView:
+    async def view(self) -> sdk.ClusterView:
         """Return what every member shows now, all asked at once. A member without its repmgrd is unhealthy."""
         looks, statuses = await asyncio.gather(self.look_at_all(), self._statuses())
         primary = self.newest_primary({name: look[0] for name, look in looks.items()})
@@ -96,10 +80,10 @@ class RepmgrCluster(pg.OperableServers):
         for witness in settings.witnesses(self.spec):
             state = _state(statuses.get(witness.name))
             place = (witness.address, pg.POSTGRES_PORT, self.published(witness.name))
-            nodes.append(NodeView(witness.name, Role.MONITOR, *place, state, state == "running"))
+            nodes.append(sdk.NodeView(witness.name, sdk.Role.MONITOR, *place, state, state == "running"))
         missing = self.missing(nodes, primary)
         paused = any(status.paused for status in statuses.values())
-        return ClusterView(not missing, primary, tuple(nodes), missing, paused)
+        return sdk.ClusterView(not missing, primary, tuple(nodes), missing, paused)
 
     async def obstacles(self) -> Mapping[str, str]:
         """Return why repmgrd would not promote a standby."""
@@ -134,7 +118,7 @@ class RepmgrCluster(pg.OperableServers):
         statuses = {}
 
         async def ask(name: str) -> None:
-            with contextlib.suppress(psycopg.Error, OSError, HostError):
+            with contextlib.suppress(psycopg.Error, OSError, sdk.HostError):
                 async with await self.connect(name, database=settings.DATABASE) as connection:
                     [row] = await pg.fetch_within(connection, _STATUS, _STATUS_TIMEOUT_S)
                     statuses[name] = RepmgrStatus(*row)
@@ -157,10 +141,10 @@ class RepmgrCluster(pg.OperableServers):
         await self._start(node, rejoin=self._may_rejoin(node) and not settings.rejoin_delay_s(self.spec))
 
     def _may_rejoin(self, node: str) -> bool:
-        return operator_log.allows(self.lab.folder, "rejoin", node)
+        return sdk.operator_log.allows(self.lab.folder, "rejoin", node)
 
     async def _rejoin(self, node: str, primary: str) -> None:
-        with operator_log.recording(self.lab.folder, "rejoin", node) as steps:
+        with sdk.operator_log.recording(self.lab.folder, "rejoin", node) as steps:
             steps.append(f"ran repmgr node rejoin --force-rewind to make it a standby of {primary}")
             if await self.member(node).rejoin(self.address(primary)):
                 steps.append("cloned it because the rejoin failed")
@@ -202,7 +186,7 @@ class RepmgrCluster(pg.OperableServers):
             if any(status.primary != node for status in (await self._statuses()).values()):
                 if not member.fence_mark.exists():
                     detail = "kept the former primary stopped until it can rejoin"
-                    operator_log.record(self.lab.folder, "rejoin", node, detail)
+                    sdk.operator_log.record(self.lab.folder, "rejoin", node, detail)
                 member.fence_mark.touch()
                 return False
             await member.start_server()
@@ -212,18 +196,18 @@ class RepmgrCluster(pg.OperableServers):
         """Return whether a node's host gets an answer from another's server over the lab's network."""
         try:
             await self.member(node).server.ask(self.address(other), "SELECT", REACH_TIMEOUT_S)
-        except (ClusterError, TimeoutError):
+        except (sdk.ClusterError, TimeoutError):
             return False
         return True
 
-    async def operate(self, say: Progress) -> None:
+    async def operate(self, say: sdk.Progress) -> None:
         """Until cancelled, take back each former primary once it can reach the other nodes and its delay is over."""
         noticed_s: dict[str, float] = {}
         while True:
             await asyncio.sleep(OPERATOR_LOOK_S)
             view = await self.view()
             for node in view.nodes:
-                deposed = node.role is Role.PRIMARY and node.name != view.primary
+                deposed = node.role is sdk.Role.PRIMARY and node.name != view.primary
                 fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
                 if not (deposed or fenced) or not self._may_rejoin(node.name):
                     noticed_s.pop(node.name, None)
@@ -239,7 +223,7 @@ class RepmgrCluster(pg.OperableServers):
                             f"the former primary {node.name} can reach {peer} again; rejoining it as a standby"
                         )
                         await self._start(node.name, rejoin=True)
-                except (ClusterError, HostError) as error:
+                except (sdk.ClusterError, sdk.HostError) as error:
                     say(f"cannot rejoin {node.name}: {error.message}")
 
     async def stop_node(self, node: str) -> None:
@@ -250,7 +234,7 @@ class RepmgrCluster(pg.OperableServers):
     async def restart(self, node: str) -> None:
         """Restart a node's server in the role it has, while no repmgrd may take that for a failure."""
         async with self._paused():
-            with accepted():
+            with sdk.accepted():
                 await self.stop_node(node)
                 await self.start_node(node)
 
@@ -259,11 +243,11 @@ class RepmgrCluster(pg.OperableServers):
         for name in await self._statuses():
             try:
                 async with await self.connect(
-                    name, database=settings.DATABASE, timeout_s=scaled(5)
+                    name, database=settings.DATABASE, timeout_s=sdk.scaled(5)
                 ) as connection:
                     await connection.execute("SELECT repmgr.repmgrd_pause(%s)", (on,))
             except psycopg.Error as error:
-                raise ClusterError(f"cannot pause or resume repmgrd on {name}: {error}") from error
+                raise sdk.ClusterError(f"cannot pause or resume repmgrd on {name}: {error}") from error
 
     @contextlib.asynccontextmanager
     async def _paused(self) -> AsyncIterator[None]:
@@ -280,7 +264,7 @@ class RepmgrCluster(pg.OperableServers):
         """Move a healthy primary by the steps of ``repmgr standby switchover``, which itself needs SSH."""
         view = await self.view()
         if view.primary is None:
-            raise ClusterError(
+            raise sdk.ClusterError(
                 "cannot switch over: the cluster has no primary",
                 hint="promote a standby with `outlast failover`",
             )
@@ -289,22 +273,22 @@ class RepmgrCluster(pg.OperableServers):
     async def failover(self, target: str | None) -> str:
         """Stop the primary if there is one and promote target, by default the standby that has replayed most."""
         view = await self.view()
-        standbys = [node for node in view.nodes if node.role is not Role.PRIMARY and node.lsn is not None]
+        standbys = [node for node in view.nodes if node.role is not sdk.Role.PRIMARY and node.lsn is not None]
         return await self._promote(view, standbys, target)
 
-    async def _promote(self, view: ClusterView, standbys: list[NodeView], target: str | None) -> str:
+    async def _promote(self, view: sdk.ClusterView, standbys: list[sdk.NodeView], target: str | None) -> str:
         if target is None:
             ranks = [(node.lsn, settings.priority(self.node(node.name)), node.name) for node in standbys]
             target = next((name for _lsn, priority, name in sorted(ranks, reverse=True) if priority), None)
         if target is not None and target == view.primary:
-            raise ClusterError(f"{target} is already the primary")
+            raise sdk.ClusterError(f"{target} is already the primary")
         if target is None or all(node.name != target for node in standbys):
-            raise ClusterError(
+            raise sdk.ClusterError(
                 f"{f'{target} is not' if target else 'no standby is'} eligible for promotion",
                 hint="check the cluster with `outlast status`",
             )
         async with self._paused():
-            with accepted():
+            with sdk.accepted():
                 if view.primary is not None:
                     await self.stop_node(view.primary)  # a fast shutdown sends its standbys all of its WAL
                 try:
@@ -315,13 +299,13 @@ class RepmgrCluster(pg.OperableServers):
                         await self._start(view.primary, rejoin=True)
         return target
 
-    async def _follow(self, node: NodeView, primary: str) -> None:
+    async def _follow(self, node: sdk.NodeView, primary: str) -> None:
         """Have a standby or the witness follow a new primary; nothing for one that does not answer."""
         is_away = node.state == "unreachable" or node.name in await self.in_maintenance()
-        if node.name == primary or node.role is Role.PRIMARY or is_away:
+        if node.name == primary or node.role is sdk.Role.PRIMARY or is_away:
             return
         member = self.member(node.name)
-        if node.role is Role.MONITOR:
+        if node.role is sdk.Role.MONITOR:
             await member.run("witness", "register", "--force", "-d", settings.conninfo(self.address(primary)))
         else:
             upstream = settings.node_id(self.spec, self.node(primary))
@@ -350,7 +334,7 @@ class RepmgrCluster(pg.OperableServers):
             await member.start_daemon()
         await self.wait_until_streaming(node)
 
-    async def add_node(self, node: NodeSpec) -> None:
+    async def add_node(self, node: sdk.NodeSpec) -> None:
         """Make a host for a node, clone the primary to it and register it."""
         await self.join_host(node)
         await self.reseed(node.name)
@@ -362,7 +346,7 @@ class RepmgrCluster(pg.OperableServers):
         if node in self.lab.hosts:
             await self.require_standby(node, "removed", must_be_on=False)
             if self.spec.sync != "off" and pg.eligible(self.spec, primary) == (node,):
-                raise ClusterError(
+                raise sdk.ClusterError(
                     f"cannot remove {node}: it is the last standby, and sync={self.spec.sync} blocks writes without "
                     "a standby",
                     hint="add another standby first with `outlast add-node`",
@@ -383,11 +367,11 @@ class RepmgrCluster(pg.OperableServers):
                 return str(error)
             return ""
 
-        await wait_for(refused, 2 * START_TIMEOUT_S, f"{node} to be unregistered on {primary}")
-        self.spec = without_node(self.spec, node, primary)
+        await sdk.wait_for(refused, 2 * START_TIMEOUT_S, f"{node} to be unregistered on {primary}")
+        self.spec = sdk.without_node(self.spec, node, primary)
         await self._reconfigure()
 
-    async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
+    async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> sdk.Host:
         """Return a standby's host. Raises ClusterError for the primary, and while there is none."""
         return self.standby_host(node, act, await self.primary(), must_be_on=must_be_on)
 
@@ -398,11 +382,11 @@ class RepmgrCluster(pg.OperableServers):
             state = (await self.view()).node(node).state
             return "" if state == "streaming" else f"its state is {state}"
 
-        await wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to start streaming", self, [node])
+        await sdk.wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to start streaming", self, [node])
 
     async def _the_primary(self) -> str:
         if (primary := await self.primary()) is None:
-            raise ClusterError("no node accepts writes", hint="check the cluster with `outlast status`")
+            raise sdk.ClusterError("no node accepts writes", hint="check the cluster with `outlast status`")
         return primary
 
 

@@ -11,28 +11,13 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
+from outlast import sdk
 from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.cluster import RepmgrCluster
 from outlast.plugins.repmgr.member import RepmgrMember
 from outlast.plugins.repmgr.tuning import KNOB
 from outlast.plugins.repmgr.weaknesses import WEAKNESSES
-from outlast.sdk import (
-    ClusterSpec,
-    Lab,
-    NodeSpec,
-    Progress,
-    Role,
-    ServiceSpec,
-    SystemService,
-    UnavailableError,
-    credentials,
-    on_demand,
-    printed_version,
-    publish,
-    wait_for,
-    wait_for_with_logs,
-)
 
 TIMEOUT_S: Final = 90.0
 
@@ -46,48 +31,44 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
     weaknesses = WEAKNESSES
     needs_extension = True
     manager_starts_server = False
-    rendered_programs = on_demand(".defaults:rendered")
+    rendered_programs = sdk.on_demand(".defaults:rendered")
     _review_module = "outlast.plugins.repmgr._review"
-    failure_catalog = on_demand(".assessment:RepmgrFailures")
-    remedy_catalog = on_demand(".assessment:RepmgrRemedies")
-    replication_mode = on_demand(".assessment:replication_mode")
+    failure_catalog = sdk.on_demand(".assessment:RepmgrFailures")
+    remedy_catalog = sdk.on_demand(".assessment:RepmgrRemedies")
+    replication_mode = sdk.on_demand(".assessment:replication_mode")
 
-    def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
+    def timing_settings(self, spec: sdk.ClusterSpec) -> Mapping[tuple[str, ...], str]:
         """Return how often repmgrd checks the primary, and how it retries."""
         return {
             ("repmgr", key): str(value) if key == "reconnect_attempts" else f"{value} s"
             for key, value in settings.timing(spec).items()
         }
 
-    def illegal(self, spec: ClusterSpec) -> str | None:
+    def illegal(self, spec: sdk.ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
         return settings.illegal(spec) or pg.refused_parameters(spec, settings.find)
 
-    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: sdk.ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
             self.postgres(spec)
-        except UnavailableError as error:
+        except sdk.UnavailableError as error:
             return f"{error.message} ({error.hint})"
         return self.illegal(spec)
 
-    def attach(self, lab: Lab, spec: ClusterSpec) -> RepmgrCluster:
-        """Return the cluster that runs in a lab that was deployed before."""
-        return RepmgrCluster(lab, spec, credentials.load(lab.folder))
-
-    def server_build(self, spec: ClusterSpec) -> str:
+    def server_build(self, spec: sdk.ClusterSpec) -> str:
         """repmgr installs itself into a PostgreSQL, so a build of it names that server too."""
         return "repmgr" if "repmgr" in spec.bin else super().server_build(spec)
 
-    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+    def ports(self, spec: sdk.ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
         members: tuple[settings.Member, ...] = (*spec.nodes, *settings.witnesses(spec))
         return {member.name: pg.POSTGRES_PORT for member in members}
 
-    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> RepmgrCluster:
+    async def deploy(self, lab: sdk.Lab, spec: sdk.ClusterSpec, progress: sdk.Progress) -> RepmgrCluster:
         """Put the cluster on a fresh lab and return once its primary takes writes."""
         users = (pg.SUPERUSER, pg.REPLICATOR, settings.USER, spec.user)
-        cluster = RepmgrCluster(lab, spec, credentials.generate(lab.folder, users))
+        cluster = RepmgrCluster(lab, spec, sdk.credentials.generate(lab.folder, users))
         progress("starting PostgreSQL")
         for node in spec.nodes:
             await cluster.join_host(node)
@@ -99,7 +80,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         await asyncio.gather(*(_add_standby(cluster, node) for node in spec.nodes if node.role != "primary"))
         return cluster
 
-    async def complete(self, cluster: RepmgrCluster, progress: Progress) -> None:
+    async def complete(self, cluster: RepmgrCluster, progress: sdk.Progress) -> None:
         """Add the witness, start repmgrd on every member and wait until all are whole."""
         for witness in settings.witnesses(cluster.spec):
             progress(f"starting {witness.name}")
@@ -110,15 +91,15 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         async def missing() -> str:
             return (await cluster.view()).missing
 
-        await wait_for_with_logs(missing, TIMEOUT_S, "the cluster to become healthy", cluster, names)
+        await sdk.wait_for_with_logs(missing, TIMEOUT_S, "the cluster to become healthy", cluster, names)
 
-    def postgres(self, spec: ClusterSpec) -> pg.PostgresInstall:
+    def postgres(self, spec: sdk.ClusterSpec) -> pg.PostgresInstall:
         """Return a PostgreSQL that has the extension."""
         return settings.find(spec.version, pg.postgres_origin(spec))
 
     async def reported_versions(self, cluster: RepmgrCluster) -> Mapping[str, str]:
         """Add the version of repmgr."""
-        own = await printed_version("repmgr", cluster.spec, "repmgr")
+        own = await sdk.printed_version("repmgr", cluster.spec, "repmgr")
         return {**await super().reported_versions(cluster), **own}
 
 
@@ -137,27 +118,27 @@ async def _configured(cluster: RepmgrCluster, name: str) -> RepmgrMember:
     return member
 
 
-async def _add_standby(cluster: RepmgrCluster, node: NodeSpec) -> None:
+async def _add_standby(cluster: RepmgrCluster, node: sdk.NodeSpec) -> None:
     primary, slot = cluster.spec.primary(), settings.slot_name(cluster.spec, node)
     standby = await _configured(cluster, node.name)
     await standby.server.become_standby_of(primary.address, pg.REPLICATOR, slot)
     async with await cluster.connect(primary.name, timeout_s=TIMEOUT_S) as connection:
         await connection.execute("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
         await standby.start_server()
-        await wait_for(
+        await sdk.wait_for(
             lambda: pg.not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to start streaming"
         )
     await standby.run("standby", "register", "--wait-sync")
 
 
-async def _add_witness(cluster: RepmgrCluster, witness: ServiceSpec) -> None:
+async def _add_witness(cluster: RepmgrCluster, witness: sdk.ServiceSpec) -> None:
     """Start and register the witness. repmgr refuses one with the cluster's system identifier, so it has no seed."""
     lab, spec = cluster.lab, cluster.spec
     host = await lab.add_host(witness.name, witness.address)
-    await host.put(credentials.PASSFILE, cluster.credentials.passfile.read_bytes())
+    await host.put(sdk.credentials.PASSFILE, cluster.credentials.passfile.read_bytes())
     for path, content in settings.files(spec, witness).items():
         await host.put(path, content)
-    await publish(lab, spec, SYSTEM.ports(spec), witness)
+    await sdk.publish(lab, spec, SYSTEM.ports(spec), witness)
     statements = [
         f"ALTER ROLE {pg.SUPERUSER} {pg.password(cluster.credentials, pg.SUPERUSER)}",
         *_own_database(cluster),
@@ -168,11 +149,11 @@ async def _add_witness(cluster: RepmgrCluster, witness: ServiceSpec) -> None:
     await member.run("witness", "register", "-d", settings.conninfo(spec.primary().address))
 
 
-class WitnessService(SystemService):
+class WitnessService(sdk.SystemService):
     """A witness, which votes and holds no data."""
 
     kind = "witness"
-    role = Role.MONITOR
+    role = sdk.Role.MONITOR
     owner = "repmgr"
 
 

@@ -59,10 +59,6 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
             return error.message
         return self.illegal(spec)
 
-    def attach(self, lab: Lab, spec: ClusterSpec) -> StreamingCluster:
-        """Return the cluster that runs in a lab that was deployed before."""
-        return self.cluster_type(lab, spec, credentials.load(lab.folder))
-
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
         return {node.name: POSTGRES_PORT for node in spec.nodes}

@@ -15,10 +15,7 @@ PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "loc
 
 
 def postgres_origin(spec: ClusterSpec) -> Origin:
-    """Return where a cluster's PostgreSQL is from: the folder of a build's programs, an image, None for this machine.
-
-    Raises UnavailableError.
-    """
+    """Return the ``Origin`` that the cluster's ``bin`` or ``image`` selects. Raises UnavailableError."""
     own = own_program(spec, system(spec.system).server_build(spec) if spec.bin else "postgres")
     return spec.image if own is None else own.parent
 

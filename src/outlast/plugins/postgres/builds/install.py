@@ -18,7 +18,7 @@ from outlast.hosts.state import cache_folder
 from outlast.systems.programs import self_description
 
 Origin = str | Path | None
-"""Where to look: in an image, in the folder of a build's programs, or all over this machine."""
+"""Where to find PostgreSQL: the name of an image, a directory of programs, or None for this machine."""
 
 BUILD: Final = "build"
 FETCHED: Final = "conda-forge"
@@ -35,10 +35,7 @@ NEEDED: Final = ("postgres", "initdb", "pg_ctl", "pg_basebackup", "pg_rewind", "
 
 @dataclass(frozen=True, slots=True)
 class PostgresInstall:
-    """One installed PostgreSQL. version: ``18.4``, ``19beta1``; bin_dir: of its programs; source: who brought it.
-
-    image: the container image that it is in, None for this machine.
-    """
+    """An installed PostgreSQL. ``version`` is like ``18.4`` or ``19beta1``; ``image`` is None on this machine."""
 
     version: str
     bin_dir: Path

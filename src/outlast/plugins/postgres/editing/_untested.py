@@ -8,5 +8,5 @@ UNTESTED: Final = "(untested)"
 
 
 def untested(step: str) -> str:
-    """Return a step, which is prose, a command or both, with the mark before it."""
+    """Prefix a manual step with "(untested)". Use it for steps that no test runs on a real cluster."""
     return step if step.startswith(UNTESTED) else f"{UNTESTED} {step}"

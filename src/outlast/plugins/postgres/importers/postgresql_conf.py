@@ -21,6 +21,7 @@ from outlast.plugins.postgres.importers.synchronous import parse_standby_names, 
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which was not imported"
+"""A reason for ``Draft.unknown`` that is withdrawn if a postgresql.conf is imported too."""
 _NAMES: Final = "synchronous_standby_names"
 _TYPICAL: Final = re.compile(
     r"^[ \t]*(wal_level|max_wal_senders|shared_buffers|hot_standby|primary_conninfo|max_connections|standby_mode"

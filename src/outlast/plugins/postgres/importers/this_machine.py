@@ -14,7 +14,7 @@ from outlast.plugins.postgres.servers.parameter_check import has_libraries, refu
 
 
 class ThisMachine:
-    """Asks the installed programs. A program that is missing refuses nothing."""
+    """Validates a ``Draft``'s settings with the installed programs. A missing program rejects nothing."""
 
     def major(self, wanted: int | None) -> int | None:
         """Return the major version that would run where wanted is asked for; None when there is none such."""

@@ -44,9 +44,9 @@ async def make_data(
     *,
     roles: Sequence[str] = (),
 ) -> None:
-    """Give every node its copy of the seed; the primary's is first, so that roles are made during the others'.
+    """Create identical data directories, so that standbys need no base backup. Raises ClusterError.
 
-    roles: further SQL statements that make roles, run with the others. Raises ClusterError.
+    The primary also gets the cluster's roles and database, and runs the SQL statements in ``roles``.
     """
     primary = servers[spec.primary().name]
     seed = await the_seed(lab, spec, primary.install)
@@ -113,7 +113,7 @@ async def _create_roles(
 
 
 def password(passwords: Credentials, user: str) -> str:
-    """Return the clause that gives a role its password, which is not in it."""
+    """Return the ``PASSWORD`` clause for a role. It contains a SCRAM verifier instead of the password."""
     # Stretching adds nothing to 144 random bits, and is most of a login's CPU time. But some drivers insist on it.
     iterations = 1 if _ONLY_OWN_CLIENTS.get() else ITERATIONS
     return f"PASSWORD {literal(verifier(passwords.password(user), _iterations=iterations))}"

@@ -14,27 +14,23 @@ from outlast.systems import credentials, maintenance
 
 
 class OperableServers(ServerGroup, ABC):
-    """Servers that can be taken out, copied anew, and joined by others. A subclass says how its manager is asked."""
+    """The base class of a manager's cluster. Implement the abstract methods, ``view`` and ``model``."""
 
     @abstractmethod
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
-        """Return the host of a node that is to be ``act`` ("reseeded").
-
-        must_be_on: whether its host has to be on. Raises ClusterError for the primary, while there is none to follow,
-        and when whoever decides does not answer.
-        """
+        """Return a standby's host, or raise ClusterError with the reason why it cannot be ``act`` ("reseeded")."""
 
     @abstractmethod
     async def start_node(self, node: str) -> None:
-        """Start what belongs on a node and does not run there."""
+        """Start those of a node's processes that are not running."""
 
     @abstractmethod
     async def stop_node(self, node: str) -> None:
-        """Stop a node's processes in order; nothing where its host is off. Raises ClusterError."""
+        """Stop a node's processes cleanly, unless its host is off. Raises ClusterError."""
 
     @abstractmethod
     async def wait_until_streaming(self, node: str) -> None:
-        """Wait until a standby streams, bounded. Raises ClusterError."""
+        """Wait until a standby streams. Raises ClusterError after a timeout."""
 
     async def require_reseedable(self, node: str) -> Host:
         """Return the host of a standby that is not in maintenance. Raises ClusterError."""
@@ -60,18 +56,18 @@ class OperableServers(ServerGroup, ABC):
         await self.wait_until_streaming(node)
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
-        """Return what programs on a node's host read, by path below the host's folder."""
+        """Return the files to write on a node's host, by path relative to the host's directory."""
         return {credentials.PASSFILE: self.credentials.passfile.read_bytes()}
 
     async def make_host(self, node: NodeSpec) -> Host:
-        """Make a node's host, switched off, with its files on it; go on with one that is there. Raises HostError."""
+        """Create a node's host, powered off, unless it exists, and write its files. Raises HostError."""
         host = self.lab.hosts.get(node.name) or await self.lab.add_host(node.name, node.address, power=False)
         for path, content in self.node_files(node, host).items():
             await host.put(path, content)
         return host
 
     async def join_host(self, node: NodeSpec) -> None:
-        """Make a new node's host, switch it on and publish it; go on from where an earlier try ended."""
+        """Create a node's host, power it on and publish its port. It is safe to repeat this call."""
         host = await self.make_host(node)
         if not host.is_on:
             await host.power_on()

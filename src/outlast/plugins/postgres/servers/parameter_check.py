@@ -30,10 +30,9 @@ _PLACE: Final = re.compile(r" in file \"[^\"]*\" line \d+")
 def refused_parameters(
     spec: ClusterSpec, find_install: Callable[[int | None, Origin], PostgresInstall] | None = None
 ) -> str | None:
-    """Return why the PostgreSQL that spec asks for would not start with its parameters, None when it would.
+    """Return why PostgreSQL would reject the cluster's parameters; None if it accepts them or is not installed.
 
-    find_install: finds the one that will run, by its major version and origin. None, too, where it is not installed:
-    then there is nobody to ask. The first time costs some 20 ms.
+    ``find_install`` selects the installation by major version and origin.
     """
     try:
         install = find_install(spec.version, postgres_origin(spec)) if find_install else postgres_of(spec)

@@ -22,8 +22,9 @@ from outlast.hosts.state import cache_folder
 from outlast.plugins.postgres.builds.install import BUILD, PostgresInstall
 
 SUPERUSER: Final = "postgres"
+"""The name of the superuser."""
 POSTGRES_UID: Final = SERVER_UID
-"""The uid PostgreSQL sees itself as: any but 0, which it refuses."""
+"""The uid for a ``Program`` that runs PostgreSQL or accesses its files."""
 
 INITDB_TIMEOUT_S: Final = 60.0
 COPY_TIMEOUT_S: Final = 60.0

@@ -28,7 +28,7 @@ from outlast.systems.credentials import PASSFILE
 
 SOCKET_DIR: Final = "/run"
 NODE_SETTING: Final = "outlast.node"
-"""A setting of our own that holds the node's name, so that a reply can say which node gave it."""
+"""The parameter that each server must set to its node's name, so that a reply identifies the node."""
 
 LOG: Final = "log/postgresql.log"
 """Where a server's own output goes: its log, unless it has a logging collector."""
@@ -36,10 +36,7 @@ LOG: Final = "log/postgresql.log"
 
 @dataclass(frozen=True, slots=True)
 class PostgresServer:
-    """A server whose data lies in ``data`` below its host's folder.
-
-    port: where it listens on the host's address. Passwords are read from the host's passfile, never passed in argv.
-    """
+    """One server, with its data in ``data`` in its host's directory. Passwords come from the host's passfile."""
 
     host: Host
     install: PostgresInstall
@@ -68,7 +65,7 @@ class PostgresServer:
         await self.host.put("data/pg_hba.conf", "".join(f"{line}\n" for line in hba).encode())
 
     async def become_standby_of(self, primary: str, user: str, slot: str) -> None:
-        """Add to the configuration, before the start, that this server follows the one at address primary."""
+        """Configure this stopped server to follow the server at the address ``primary``."""
         lines = {
             "primary_conninfo": conninfo(
                 primary, self.port, user, passfile=str(self.passfile), application_name=self.host.name
@@ -123,10 +120,7 @@ class PostgresServer:
             raise ClusterError(f"cannot reload the configuration on {self.host.name}: {done.stderr.strip()}")
 
     async def base_backup(self, primary: str, user: str, timeout_s: float) -> None:
-        """Copy the server at address primary in place of what this stopped one held.
-
-        The old data go only once the copy is whole. Raises ClusterError when it fails.
-        """
+        """Replace this stopped server's data, once a copy of ``primary`` is complete. Raises ClusterError."""
         new = self.data.with_name("data.new")
         await asyncio.to_thread(shutil.rmtree, new, ignore_errors=True)
         done = await self._run("pg_basebackup", "-D", str(new), "-d", conninfo(primary, self.port, user),
@@ -137,10 +131,7 @@ class PostgresServer:
         new.rename(self.data)
 
     async def rewind(self, primary: str, user: str, timeout_s: float) -> str:
-        """Take back what this stopped server wrote after its history left that of primary; returns its words.
-
-        Its configuration is then primary's. Raises ClusterError when pg_rewind refuses.
-        """
+        """Run pg_rewind, which also copies the primary's configuration, and return its output. Raises ClusterError."""
         await self._forget_pid()
         done = await self._run("pg_rewind", "-D", str(self.data),
                                f"--source-server={conninfo(primary, self.port, user, dbname='postgres')}",
@@ -152,10 +143,7 @@ class PostgresServer:
     async def ask(
         self, address: str, sql: str, timeout_s: float, user: str = SUPERUSER, database: str = "postgres"
     ) -> str:
-        """Return what the server at address answers to sql, asked from this host over the lab's wires.
-
-        Raises ClusterError when it does not answer.
-        """
+        """Run SQL on ``address`` from this host, over the lab's network, and return the output. Raises ClusterError."""
         done = await self._run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-c", sql, "-d",
                                conninfo(address, self.port, user, dbname=database),
                                timeout_s=timeout_s)  # fmt: skip
@@ -164,7 +152,7 @@ class PostgresServer:
         return done.stdout.strip()
 
     async def control_data(self) -> dict[str, str]:
-        """Return what pg_controldata says of the data. Raises ClusterError when there are none to read."""
+        """Return the fields that pg_controldata prints. Raises ClusterError."""
         done = await self._run("pg_controldata", "-D", str(self.data), timeout_s=10.0)
         if done.code != 0:
             raise ClusterError(f"cannot read the data directory of {self.host.name}: {done.stderr.strip()}")
@@ -173,12 +161,12 @@ class PostgresServer:
 
     @property
     def is_standby(self) -> bool:
-        """Whether its data say that it starts, or runs, as a standby."""
+        """Whether the data directory contains standby.signal."""
         return (self.data / "standby.signal").exists()
 
     @property
     def is_ready(self) -> bool:
-        """Whether a server that runs says in its lock file that it takes connections."""
+        """Whether postmaster.pid reports that the server accepts connections."""
         try:
             return "ready" in (self.data / "postmaster.pid").read_text().splitlines()[-1]
         except (OSError, IndexError):
@@ -223,11 +211,7 @@ def conninfo(address: str, port: int | str, user: str, **others: str) -> str:
 
 
 def log_file(folder: Path) -> Path:
-    """Return the file that the server of a host's folder writes its log to now.
-
-    With ``logging_collector`` that is the file of its choice, which it names in ``current_logfiles``. Source:
-    PostgreSQL manual, pg_current_logfile().
-    """
+    """Return the current log of the server in a host's directory, which ``logging_collector`` may have chosen."""
     data = folder / "data"
     try:
         written = dict(line.split(" ", 1) for line in (data / "current_logfiles").read_text().splitlines())
@@ -238,7 +222,7 @@ def log_file(folder: Path) -> Path:
 
 
 def quote(value: str) -> str:
-    """Return a value as postgresql.conf takes it."""
+    """Return a value quoted for postgresql.conf."""
     return "'" + value.replace("\\", "\\\\").replace("'", "''") + "'"
 
 

@@ -79,7 +79,7 @@ class ServerGroup(ProbedServers):
         user: str = SUPERUSER,
         timeout_s: float = LOOK_TIMEOUT_S,
     ) -> views.Connection:
-        """Connect to a node past all routes and faults of the lab's wires. Raises psycopg.Error."""
+        """Connect directly to a node, bypassing routes and network faults. Raises psycopg.Error."""
         port = self.published(node)
         if port is None:
             raise HostError(f"{node} has no published port")
@@ -92,7 +92,7 @@ class ServerGroup(ProbedServers):
         )
 
     async def look_inside(self, node: str) -> Look:
-        """Return what a node's server shows; never an error."""
+        """Probe a node's server. Return its state, or None if it does not respond, and its standbys."""
         host = self.lab.hosts.get(node)
         # It may have no host or port: when adding or removing it was cut short.
         if host is None or not host.is_on or node not in self.lab.published:
@@ -109,7 +109,7 @@ class ServerGroup(ProbedServers):
             return None, ()
 
     async def look_at_all(self) -> dict[str, Look]:
-        """Return what every node's server shows, all asked at once."""
+        """Probe all nodes concurrently with ``look_inside``."""
         names = [node.name for node in self.spec.nodes]
         looks = await asyncio.gather(*(self.look_inside(name) for name in names))
         return dict(zip(names, looks, strict=True))
@@ -142,10 +142,7 @@ class ServerGroup(ProbedServers):
         return [process_info.pid for process_info in alive if process_info.name == process]
 
     async def end_processes(self, node: str, manager: str, names: Sequence[str], timeout_s: float) -> None:
-        """Stop a node's processes in order: its manager is asked, and stops its server.
-
-        names: all of them. Where the manager is frozen or gone they are killed. Raises ClusterError.
-        """
+        """Send SIGTERM to the manager, and kill the named processes after the timeout. Raises ClusterError."""
         host = self.lab.hosts[node]
         if managers := await self.process_ids(node, manager):
             await host.signal(signal.SIGTERM, pids=managers)
@@ -172,10 +169,10 @@ class ServerGroup(ProbedServers):
         state: str,
         managed: bool,
     ) -> NodeView:
-        """Return a node as status prints it.
+        """Return a node as ``outlast status`` prints it.
 
-        shown: its server's own word; said: the primary's word of it; state: its manager's, where the primary says
-        nothing; managed: whether its manager is well.
+        ``shown`` comes from the node's server, and ``said`` from the primary. ``state`` is the manager's state for the
+        node, used if the primary does not list it. ``managed`` is whether its manager is healthy.
         """
         if shown is not None and not shown.in_recovery:
             role = Role.PRIMARY
@@ -211,10 +208,10 @@ class ServerGroup(ProbedServers):
     def standby_host(
         self, node: str, what: str, primary: str | None, *leading: str | None, must_be_on: bool = True
     ) -> Host:
-        """Return the host of a node that is to be ``what`` ("reseeded") while another is the primary.
+        """Return the host of a standby that is about to be ``what`` ("reseeded").
 
-        leading: who else leads, by anyone's word. Raises ClusterError for one of them, where there is no primary,
-        and, when it must_be_on, for a host that is off.
+        Raises ClusterError if there is no primary, the node is the primary or in ``leading``, or its host must be on
+        and is off.
         """
         if node in (primary, *leading):
             raise ClusterError(
@@ -232,11 +229,11 @@ class ServerGroup(ProbedServers):
         return host
 
     async def in_maintenance(self) -> frozenset[str]:
-        """Return the nodes that are out."""
+        """Return the nodes that are in maintenance mode."""
         return frozenset(name for name, host in self.lab.hosts.items() if maintenance.is_out(host))
 
     def missing(self, nodes: Sequence[NodeView], primary: str | None) -> str:
-        """Say what keeps the servers from being whole; "" when nothing does."""
+        """Return why the cluster is not healthy, or ""."""
         if trouble := leadership_trouble(nodes, primary):
             return trouble
         for node in nodes:

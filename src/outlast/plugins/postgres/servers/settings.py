@@ -11,11 +11,13 @@ from outlast.plugins.postgres.servers import access
 from outlast.plugins.postgres.servers.server import NODE_SETTING, SOCKET_DIR
 
 POSTGRES_PORT: Final = 5432
+"""The port of every server inside a lab."""
 REPLICATOR: Final = access.REPLICATOR
+"""The role that standbys connect as."""
 
 
 def server_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return postgresql.conf parameters, the person's own last."""
+    """Return the parameters for postgresql.conf; user settings override defaults."""
     parameters = {
         "cluster_name": spec.name,
         "wal_level": "replica",
@@ -80,7 +82,7 @@ def own_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
 
 def hba_lines(spec: ClusterSpec) -> list[str]:
-    """Return pg_hba.conf: the person's lines first, then passwords for all of the lab and nobody else."""
+    """Return pg_hba.conf: the user's lines, then password authentication for the lab's subnet."""
     return [*POSTGRESQL.of(spec).pg_hba, *tls_rules(spec), *access.own_rules(spec.subnet)]
 
 
@@ -90,7 +92,7 @@ def listen_addresses(node: NodeSpec) -> str:
 
 
 def text(value: object) -> str:
-    """Return a setting's value as PostgreSQL and its kin write it."""
+    """Return a setting's value as text, with ``on`` or ``off`` for a bool."""
     if isinstance(value, bool):
         return "on" if value else "off"
     return str(value)

@@ -114,6 +114,7 @@ class StandbyView:
 
 
 Connection = psycopg.AsyncConnection[tuple[Any, ...]]
+"""An asynchronous psycopg connection that returns rows as tuples."""
 
 
 async def connect(
@@ -165,7 +166,7 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
 
 
 async def fetch_within(connection: Connection, query: str, timeout_s: float) -> list[tuple[Any, ...]]:
-    """Return a query's rows, bounded as ``within`` bounds it."""
+    """Return a query's rows. Raises psycopg.Error, or TimeoutError, after which the connection is unusable."""
     return await within(connection, _rows(connection, query), timeout_s)
 
 

@@ -4,10 +4,7 @@ from collections.abc import Iterable
 
 
 def synchronous_standby_names(sync: str, standbys: Iterable[str], count: int = 1) -> str:
-    """Return the setting by which a commit waits for count of the standbys; "" where it waits for nobody.
-
-    With ``on``, a commit waits for no more standbys than are listed.
-    """
+    """Return the setting for a ``sync`` mode, or "". With ``on``, count is limited to the number of standbys."""
     names = ['"' + name + '"' for name in standbys]
     if sync == "off" or not names:
         return ""
