@@ -24,7 +24,7 @@ def as_text(kind: str, described: Description) -> str:
     title = described.get("title")
     page.write_text(literal(f"{kind.capitalize()} {described['name']}{f': {title}' if title else ''}"))
     if about := described.get("about"):
-        for paragraph in re.split(r" (?=Method: |Source: )", about):
+        for paragraph in re.split(r" (?=Method: |Expected verdict: |Source: )", about):
             page.write_paragraph()
             with page.indentation():
                 page.write_text(literal(paragraph))

@@ -2,6 +2,7 @@
 # Method: the member runs on a dedicated disk and loses power repeatedly under load. etcd before 3.4.21 and 3.5.5
 # responds before it has synced its WAL, so most power failures lose acknowledged writes. For a control run, use --set
 # etcd=machine with a patched etcd, such as Debian's 3.4.23. Requires root.
+# Expected verdict: fail (lost_writes or log_order).
 # Source: etcd#14370.
 title: Repeatedly cut the power to a single-member etcd cluster
 cluster: {preset: etcd, nodes: 1, disks: on}

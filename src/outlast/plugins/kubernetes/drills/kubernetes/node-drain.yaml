@@ -1,6 +1,7 @@
 # Goal: the primary's Kubernetes node can be drained for maintenance without losing a committed write.
 # Method: cordon the node and evict this cluster's pods from it. The node stays cordoned until a standby is promoted,
 # or until the cluster's failover timeouts have passed. The pod may also move to another node and remain the primary.
+# Expected verdict: pass.
 title: Drain the primary's node and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:

@@ -1,5 +1,6 @@
 # Goal: no committed write is lost when the primary's pod is replaced while its server may still be running.
 # Method: the same as pod-delete, but without a grace period, like kubectl delete pod --force --grace-period=0.
+# Expected verdict: pass.
 title: Force-delete the primary's pod and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:

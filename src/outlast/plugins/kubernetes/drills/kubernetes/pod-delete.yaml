@@ -1,6 +1,7 @@
 # Goal: the primary's pod can be deleted at any time without losing a committed write.
 # Method: eight clients write through the Service, and one more stays connected to each pod. The primary's pod is
 # deleted with its grace period. Either a standby is promoted or the new pod becomes the primary; both are correct.
+# Expected verdict: pass.
 title: Delete the primary's pod and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:

@@ -1,6 +1,7 @@
 # Goal: no committed write is lost when the primary's pod is evicted, for example by an autoscaler.
 # Method: the same as pod-delete, but through the Eviction API. If a PodDisruptionBudget never allows the eviction,
 # the drill is refused before it starts, and a suite skips it.
+# Expected verdict: pass.
 title: Evict the primary's pod and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:

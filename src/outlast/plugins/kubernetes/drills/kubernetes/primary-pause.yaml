@@ -1,6 +1,7 @@
 # Goal: a hung primary is replaced or restarted, and no committed write is lost when it resumes.
 # Method: send SIGSTOP to PostgreSQL in the primary's pod while its cluster manager keeps running. PostgreSQL resumes
 # when a standby is promoted or the cluster's failover timeouts have passed. One client stays connected to each pod.
+# Expected verdict: pass.
 title: Pause PostgreSQL on the primary and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:

@@ -2,6 +2,7 @@
 # Method: replication to the standbys is blocked, and then the primary loses power. PostgreSQL synchronizes the failover
 # slot to the standbys, and synchronized_standby_slots delays changes until the standbys have received them. Requires
 # PostgreSQL 17.
+# Expected verdict: pass.
 # Source: PostgreSQL manual, "Logical Replication Failover".
 title: Test a failover slot when the primary fails with unreplicated WAL
 cluster:

@@ -1,6 +1,7 @@
 # Goal: a logical replication consumer receives every committed row exactly once and in order across a failover.
 # Method: Patroni maintains the consumer's slot on the standbys. The primary loses power, and the consumer reconnects a
 # few seconds after the writers. For a control run, use --set patroni.slots={}.
+# Expected verdict: pass.
 # Source: Patroni documentation, "Dynamic Configuration Settings", slots.
 title: Stream logical changes through a failover
 cluster:

@@ -2,6 +2,7 @@
 # failover.
 # Method: Patroni maintains the subscription's slot on the standbys. The subscription reconnects a few seconds after the
 # writers. The failover follows a clean shutdown, so every commit that reaches the subscriber also reaches a standby.
+# Expected verdict: pass.
 title: Replicate to a logical subscriber through a restart, a switchover and a failover
 cluster:
   preset: patroni

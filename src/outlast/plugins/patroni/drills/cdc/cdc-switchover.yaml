@@ -1,5 +1,6 @@
 # Goal: a logical replication consumer receives every committed row exactly once and in order across a switchover.
 # Method: Patroni maintains the consumer's slot on the standbys, and performs a switchover under load.
+# Expected verdict: pass.
 title: Stream logical changes through a switchover
 cluster:
   preset: patroni

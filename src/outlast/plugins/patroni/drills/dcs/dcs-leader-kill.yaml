@@ -1,5 +1,6 @@
 # Goal: etcd elects a new leader without interrupting PostgreSQL writes.
 # Method: the leader of a three-member etcd cluster is killed with SIGKILL and restarted 5 s later.
+# Expected verdict: pass.
 title: Kill the etcd leader and check that writes continue
 cluster: {dcs: 3}
 workload: {append: {clients: 8, rate: 100/s}}

@@ -1,6 +1,7 @@
 # Goal: the last of three nodes takes over when the primary and a synchronous standby fail together.
 # Method: both hosts stay powered off until the workload ends. Commits wait for both standbys, so the surviving node is
 # guaranteed to have every commit.
+# Expected verdict: pass.
 # Source: Patroni documentation, "Replication modes", synchronous_node_count.
 title: Power off the primary and a synchronous standby at the same time
 cluster:

@@ -2,6 +2,7 @@
 # Method: the primary is partitioned. Before it demotes itself, it fills four WAL segments and runs a checkpoint.
 # pg_rewind cannot read back to the last common checkpoint, so Patroni is configured to clone the node instead. The
 # connection reset terminates the WAL senders, which would otherwise hold their slots and block the checkpoint.
+# Expected verdict: pass.
 # Source: Patroni documentation, remove_data_directory_on_rewind_failure.
 title: Rejoin an old primary after pg_rewind fails
 cluster:

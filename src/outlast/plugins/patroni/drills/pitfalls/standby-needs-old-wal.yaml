@@ -1,6 +1,7 @@
 # Goal: a standby catches up after missing more WAL than wal_keep_size retains.
 # Method: while the standby is shut down, the primary fills four WAL segments and runs a checkpoint. Only the standby's
 # replication slot retains those segments.
+# Expected verdict: pass.
 # Source: PostgreSQL manual, max_slot_wal_keep_size.
 title: Write a burst of WAL while a standby is down
 cluster:

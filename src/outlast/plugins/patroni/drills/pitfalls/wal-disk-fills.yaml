@@ -1,6 +1,7 @@
 # Goal: an abandoned replication slot does not fill the primary's pg_wal.
 # Method: pg_wal is on a dedicated disk with 112 MiB free, and the drill writes 192 MiB of WAL. The slot "forgotten" has
 # no consumer, so max_slot_wal_keep_size must invalidate it. Requires root.
+# Expected verdict: pass.
 # Source: PostgreSQL manual, max_slot_wal_keep_size.
 title: Check that an inactive replication slot cannot fill the WAL disk
 cluster:

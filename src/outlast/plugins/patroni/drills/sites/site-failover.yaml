@@ -2,6 +2,7 @@
 # the primary site again.
 # Method: site a loses power, and site b is promoted manually. Replication between the sites is asynchronous, so 0.1 s
 # of writes may be lost. The failback is a switchover.
+# Expected verdict: pass.
 title: Promote the standby cluster after a site failure, then fail back
 cluster: {preset: site-with-standby-cluster, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}

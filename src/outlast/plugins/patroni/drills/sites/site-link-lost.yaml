@@ -1,6 +1,7 @@
 # Goal: writes resume when the link between two sites fails while the witness can still reach both.
 # Method: all traffic between zones a and b is dropped, and clients can reach both zones. Commits wait for the
 # synchronous standby until wal_sender_timeout expires (60 s by default, 5 s here).
+# Expected verdict: pass.
 title: Partition two sites from each other while the witness can reach both
 cluster: {preset: two-sites-and-witness, profile: fast, postgresql: {parameters: {wal_sender_timeout: 5s}}}
 workload: {append: {clients: {follow: 4, pinned: on}, rate: 50/s}}

@@ -2,7 +2,8 @@
 # Method: one standby is partitioned, which delays the old primary's shutdown during a switchover to the other standby.
 # The new primary is stopped before any node has fetched its timeline history, so the next promotion reuses the timeline
 # ID. Patroni compares the IDs and skips pg_rewind, and the node never resumes streaming.
-# This drill is expected to fail. The node must be reseeded.
+# Expected verdict: fail (replicas_equal, recovery or split_brain), or pass if it misses the race. The node must be
+# reseeded.
 title: Stop a newly promoted primary so that the next promotion reuses its timeline ID
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}

@@ -2,7 +2,7 @@
 # Method: replication to a standby is blocked, and then a failover to that standby is requested. As Patroni documents, a
 # manual failover skips the safety checks of an automatic one. The standby is promoted without the commits that the
 # other standby confirmed.
-# This drill is expected to fail.
+# Expected verdict: fail (lost_writes).
 title: Fail over manually to a lagging standby
 cluster: {sync: quorum, profile: fast, postgresql: {parameters: {wal_sender_timeout: 5s}}}
 workload: {append: {clients: 2, rate: 20/s}}

@@ -2,7 +2,7 @@
 # Method: a standby loses its synchronous status before a restart, and the primary is stopped before another standby
 # becomes synchronous. Patroni promotes only synchronous standbys, so the cluster has no primary until the old one
 # returns.
-# This drill is expected to fail. It shows the availability cost of synchronous_mode.
+# Expected verdict: fail (outage), or pass if it misses the race. It shows the availability cost of synchronous_mode.
 title: Restart the synchronous standby, then immediately stop the primary
 cluster: {sync: on, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}

@@ -2,7 +2,7 @@
 # Method: a standby is partitioned for a few seconds, which delays the shutdown phase of the restart. During that phase,
 # PostgreSQL receives SIGSTOP. Patroni does not query the server during a restart. It keeps renewing the leader key and
 # resetting the watchdog timer, so no standby is promoted until PostgreSQL resumes.
-# This drill is expected to fail, even with a watchdog.
+# Expected verdict: fail (outage, fault_effects or leader_changes). It fails even with a watchdog.
 title: Freeze PostgreSQL on the primary while Patroni is restarting it
 cluster: {sync: off, profile: fast, watchdog: on}
 workload: {append: {clients: 2, rate: 20/s}}

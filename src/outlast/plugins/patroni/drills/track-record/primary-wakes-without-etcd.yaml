@@ -2,7 +2,7 @@
 # Method: sending SIGSTOP to PostgreSQL on the primary also blocks its Patroni, and a standby is promoted. The old
 # primary is partitioned from etcd just before SIGCONT, so Patroni demotes it only after retry_timeout. Until then, both
 # nodes accept writes.
-# This drill fails without a watchdog, and passes with --set watchdog=on.
+# Expected verdict: fail (split_brain or lost_writes). It passes with --set watchdog=on.
 title: Freeze the primary until a standby is promoted, then resume it without access to etcd
 cluster: {sync: off, profile: fast}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}

@@ -3,7 +3,8 @@
 # one standby is partitioned from etcd. That standby responds to the other standby's status request, which allows the
 # promotion, but it also keeps confirming the old primary's commits. The load is deliberately light, because the data
 # loss is not reproducible at 10 writes per second.
-# This drill fails without a watchdog, and passes with --set watchdog=on.
+# Expected verdict: fail (lost_writes, split_brain, replicas_equal, outage or recovery). It passes with --set
+# watchdog=on.
 title: Kill Patroni on the primary, then partition a standby from etcd (quorum commit)
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 2/s}}

@@ -2,7 +2,8 @@
 # Method: the primary is partitioned from etcd and demotes itself. With quorum commit, the new primary accepts writes
 # 1-2 s before it updates the synchronous state in etcd. The other two nodes lose power in that window. The state still
 # lists the old primary as the leader, so it is promoted without a vote and without the new primary's commits.
-# With sync=quorum, this drill fails if it hits that window, even with a watchdog. With --set sync=on, no data is lost.
+# Expected verdict: fail (lost_writes, split_brain, replicas_equal or recovery), or pass if it misses the race. A
+# watchdog does not help. With --set sync=on, no data is lost.
 title: Power off the new primary and its standby just after a failover (quorum commit)
 cluster: {sync: quorum, profile: fast, watchdog: on}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}

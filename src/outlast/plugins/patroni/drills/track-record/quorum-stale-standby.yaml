@@ -3,7 +3,7 @@
 # while the other standby confirms the commits. When the healthy standby is stopped, Patroni shrinks the quorum to the
 # stale standby without waiting for it to catch up. The primary then loses power, and the stale standby is promoted
 # without any other vote.
-# This drill fails with sync=quorum, even with a watchdog, and passes with --set sync=on.
+# Expected verdict: fail (lost_writes). It fails even with a watchdog, and passes with --set sync=on.
 title: Power off the primary when only a lagging standby is left (quorum commit)
 cluster: {sync: quorum, profile: fast, watchdog: on}
 workload: {append: {clients: 2, rate: 20/s}}

@@ -2,7 +2,7 @@
 # Method: the two standbys are partitioned from each other, and a switchover is requested without a candidate. The
 # primary can reach both standbys, so it steps down. Each standby needs the other's vote, so the cluster has no primary
 # until the partition heals.
-# This drill fails with sync=quorum, and passes with --set sync=on.
+# Expected verdict: fail (outage, fault_effects or leader_changes). It passes with --set sync=on.
 title: Switch over while the standbys cannot reach each other (quorum commit)
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}

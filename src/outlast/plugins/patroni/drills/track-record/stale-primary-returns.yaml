@@ -3,7 +3,7 @@
 # with its watchdog. A standby is promoted and commits writes. Patroni is then stopped on both other nodes, which frees
 # the leader key. The old primary resumes with its outdated view of etcd and renews the key. A renewal recreates a
 # missing key without the timeline check of an election, so the other nodes are rewound and their commits are lost.
-# This drill is expected to fail, even in strict mode with a watchdog.
+# Expected verdict: fail (lost_writes or split_brain). It fails even in strict mode with a watchdog.
 title: Resume a frozen primary while Patroni is stopped on the other nodes
 cluster: {sync: strict, profile: fast, watchdog: on}
 workload: {append: {clients: 2, rate: 10/s}}

@@ -2,6 +2,7 @@
 # Method: under load, a standby is rebuilt as a subscriber on the new version. It then becomes the primary, and the old
 # primary replicates from it for a trial period. Afterwards the old primary is reseeded or, with roll_back, becomes the
 # primary again.
+# Expected verdict: pass.
 title: Upgrade to the newest major version using logical replication
 cluster: {preset: patroni, profile: fast, version: 16, postgresql: {parameters: {wal_level: logical}}}
 workload: {append: {clients: 4, rate: 50/s}}

@@ -1,5 +1,6 @@
 # Goal: pg_upgrade loses no committed writes, and the standbys resume replication on the new version.
 # Method: under load, all nodes are stopped, the primary's data directory is upgraded, and the standbys are reseeded.
+# Expected verdict: pass.
 title: Upgrade to the newest major version with pg_upgrade
 cluster: {preset: patroni, profile: fast, version: 16}
 workload: {append: {clients: 4, rate: 50/s}}

@@ -1,6 +1,7 @@
 # Goal: each appointment and its audit log entry commit atomically across a switchover and a failover.
 # Method: eight clients book appointments and search for patients. After a switchover, the new primary's host loses
 # power.
+# Expected verdict: pass.
 title: Run the healthcare workload through a switchover and a failover
 cluster: {dataset: healthcare}
 workload: {healthcare: {clients: 8, rate: 100/s}}

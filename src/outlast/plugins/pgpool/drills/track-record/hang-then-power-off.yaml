@@ -2,6 +2,7 @@
 # Method: PostgreSQL on the primary hangs, and then its host loses power. With --set pgpool.sr_check_period=1, a
 # replication check is waiting for a response at that moment, and the drill fails. The check has no timeout and holds a
 # lock that the failover needs. By default this drill disables the check (sr_check_period: 0) and passes.
+# Expected verdict: pass.
 # Source: Pgpool-II 4.3.5, do_worker_child() and find_primary_node().
 title: Freeze PostgreSQL on the primary, then power off its host
 cluster: {preset: pgpool, profile: fast, pgpool: {sr_check_period: 0}}

@@ -1,6 +1,7 @@
 # Goal: a Pgpool-II instance that cannot reach its peers or the primary releases the virtual IP and promotes no standby.
 # Method: the watchdog leader is partitioned from the other instances and from the primary, but can still reach both
 # standbys.
+# Expected verdict: pass.
 # Source: Pgpool-II 4.3.5, watchdog.c.
 title: Partition the Pgpool-II watchdog leader from its peers and the primary
 cluster: {preset: pgpool-watchdog, profile: fast}

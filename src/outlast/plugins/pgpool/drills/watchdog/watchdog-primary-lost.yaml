@@ -1,5 +1,6 @@
 # Goal: two of three Pgpool-II instances agree on a single failover while the third is down.
 # Method: a standby Pgpool-II instance loses power, and then the primary loses power.
+# Expected verdict: pass.
 title: Power off a standby Pgpool-II instance, then the primary
 cluster: {preset: pgpool-watchdog, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}

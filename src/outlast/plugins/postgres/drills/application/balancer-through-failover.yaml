@@ -1,6 +1,7 @@
 # Goal: HAProxy routes clients to the new primary, and no transaction is partially applied.
 # Method: each transaction inserts an appointment and its audit log entry. The primary is shut down and later
 # restarted.
+# Expected verdict: pass.
 title: Shut down the primary while transactions run through HAProxy
 cluster: {dataset: healthcare}
 workload: {healthcare: {clients: 8, rate: 100/s}}

@@ -1,5 +1,6 @@
 # Goal: clients of PgBouncer in transaction mode can write again soon after a failover.
 # Method: 16 clients run transactions through the pooler. The primary is shut down and later restarted.
+# Expected verdict: pass.
 title: Shut down the primary while transactions run through PgBouncer
 workload: {transactions: {clients: 16, rate: 200/s}}
 route: pgbouncer

@@ -1,7 +1,7 @@
 # Goal: detect an unrestorable backup before it is needed.
 # Method: the same as point-in-time, but one WAL segment written between the backup and the accidental deletion is
 # removed from the archive. Neither PostgreSQL nor monitoring notices.
-# Expected verdict: fail, because recovery cannot continue past the gap.
+# Expected verdict: fail (restorable). Recovery cannot continue past the gap.
 title: Delete a segment from the WAL archive, then try to restore (expected to fail)
 cluster: {backup: on}
 workload: {append: {clients: 8, rate: 300/s}}

@@ -1,6 +1,7 @@
 # Goal: a backup and the WAL archive recover every write committed before an accidental deletion.
 # Method: take a backup under load, then delete every row on the primary. A separate server is restored to just before
 # the deletion. It must contain every write committed by then, and no later write.
+# Expected verdict: pass.
 title: Simulate an accidental deletion of all rows, then recover them with a point-in-time restore
 cluster: {backup: on}
 workload: {append: {clients: 8, rate: 300/s}}

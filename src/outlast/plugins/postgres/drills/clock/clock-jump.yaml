@@ -1,6 +1,7 @@
 # Goal: clock changes do not affect leadership, durability or the order of writes.
 # Method: under load, the primary's clock jumps forward one hour and a standby's clock jumps back one hour. Both are
 # reset after 25 s.
+# Expected verdict: pass.
 title: Move the clocks of the primary and a standby two hours apart
 workload: {append: {clients: 8, rate: 500/s}}
 cluster: {clocks: on}

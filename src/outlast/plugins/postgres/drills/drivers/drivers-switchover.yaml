@@ -1,5 +1,6 @@
 # Goal: no connection pool stays connected to the demoted node.
 # Method: after a switchover, the old primary restarts as a standby, which still passes a pool's health check.
+# Expected verdict: pass.
 # Source: https://github.com/brettwooldridge/HikariCP/issues/1802
 title: Test client drivers during a planned switchover
 cluster: {profile: fast}

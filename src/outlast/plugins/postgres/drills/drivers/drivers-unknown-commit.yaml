@@ -1,6 +1,7 @@
 # Goal: retrying a commit with an unknown outcome does not store the order twice.
 # Method: the synchronous standby stalls, so every client blocks in COMMIT. The sessions are then terminated. Each
 # transaction is committed, but its client sees only a broken connection.
+# Expected verdict: pass.
 # Source: https://github.com/lib/pq/issues/939
 title: Test client drivers when connections break during COMMIT
 cluster: {profile: fast}

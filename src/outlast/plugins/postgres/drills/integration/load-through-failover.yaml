@@ -1,6 +1,7 @@
 # Goal: at least 90% of transactions succeed, and none fails outside the outage.
 # Method: 16 clients run transactions. The primary's cluster manager and server are shut down cleanly and later
 # restarted.
+# Expected verdict: pass.
 title: Shut down the primary while 16 clients run transactions
 workload: {transactions: {clients: 16, rate: 300/s}}
 timeline:

@@ -2,6 +2,7 @@
 # Method: 12 clients run short transactions that read and append to a few lists. The history is searched for
 # dependency cycles. No fault is injected. Choose the level with --set level=serializable, repeatable-read or
 # read-committed.
+# Expected verdict: pass.
 title: Check transactions for anomalies that the isolation level forbids
 workload: {list-append: {clients: 12}}
 level: serializable

@@ -1,6 +1,7 @@
 # Goal: the server recovers without data loss when the kernel's OOM killer kills a backend.
 # Method: a query exceeds a cgroup memory limit (requires root). PostgreSQL responds to the killed backend by
 # restarting all its processes and running crash recovery.
+# Expected verdict: pass.
 title: Trigger an OOM kill of a backend on the primary
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:

@@ -1,6 +1,7 @@
 # Goal: a crashed primary is restarted or replaced without losing committed writes.
 # Method: 8 clients insert rows at a steady rate. The postmaster and its child processes are killed with SIGKILL while
 # the cluster manager keeps running. The manager usually restarts the same node in place.
+# Expected verdict: pass.
 title: Kill PostgreSQL on the primary and check for data loss after it recovers
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:

@@ -1,6 +1,7 @@
 # Goal: with synchronous replication, a power failure on the primary loses no committed write.
 # Method: 8 clients insert rows. The primary's host is powered off, and powered on again after the failover. All nodes
 # must then contain the same rows. At 100 writes per second, downtime is measured to within 10 ms.
+# Expected verdict: pass.
 title: Power off the primary and check that it fails over without data loss
 workload: {append: {clients: 8, rate: 100/s}}
 timeline:

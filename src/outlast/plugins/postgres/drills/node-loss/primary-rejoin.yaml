@@ -1,6 +1,7 @@
 # Goal: the old primary rejoins without manual intervention, using pg_rewind if necessary.
 # Method: the primary's host is powered off, and powered on again after the failover. Within 60 s, it must be a
 # standby on the new timeline. It must contain the same rows as the other nodes.
+# Expected verdict: pass.
 title: Power off the primary and check that it rejoins as a standby
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:

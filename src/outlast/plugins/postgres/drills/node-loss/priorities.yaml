@@ -3,6 +3,7 @@
 # rejoined, the new primary is powered off, and the original one must be promoted again. The 30 s downtime limit
 # allows for Patroni's minimum leader lease of 20 s. The pause between the faults gives Patroni time to make the
 # rejoined node a synchronous standby.
+# Expected verdict: pass.
 title: Check that two successive failovers follow the nodes' priorities
 cluster:
   preset: pg_auto_failover

@@ -1,6 +1,7 @@
 # Goal: a switchover completes even though the WAL archive is unresponsive.
 # Method: archive_command hangs, and a primary waits for its archiver during shutdown. In this drill, the command has
 # a timeout.
+# Expected verdict: pass.
 title: Perform a switchover while archive_command hangs
 cluster:
   preset: patroni

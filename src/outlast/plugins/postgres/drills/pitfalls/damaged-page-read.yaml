@@ -1,6 +1,7 @@
 # Goal: clients never read incorrect rows from a page that is corrupted on disk.
 # Method: one bit of a row is flipped on the primary's disk, and a restart empties the buffer cache. Reads of the
 # table fail with a checksum error until the page is repaired.
+# Expected verdict: pass.
 # Source: PostgreSQL manual, "Data Checksums".
 title: Read a table that has a corrupted page
 cluster: {preset: patroni, profile: fast, checksums: on}

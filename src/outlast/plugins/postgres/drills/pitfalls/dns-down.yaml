@@ -1,6 +1,7 @@
 # Goal: standbys reconnect to the primary while the DNS server is down.
 # Method: members connect by host name. The DNS server is powered off, and then the primary's replication connections
 # are reset. Each node also has its peers in /etc/hosts.
+# Expected verdict: pass.
 title: Reset replication connections while DNS is down
 cluster:
   preset: patroni

@@ -2,6 +2,7 @@
 # Method: the postmaster runs out of memory (requires root), and its child processes exit without flushing the WAL
 # buffers. With synchronous_commit=on, those buffers hold no acknowledged commits. The long wal_writer_delay makes
 # data loss easy to reproduce with synchronous_commit=off.
+# Expected verdict: pass.
 # Source: PostgreSQL manual, "Linux Memory Overcommit" and "Asynchronous Commit".
 title: Trigger an OOM kill of the primary's postmaster
 cluster:

@@ -1,6 +1,7 @@
 # Goal: a long recovery conflict on the synchronous standby stalls commits only briefly.
 # Method: with remote_apply, commits wait for WAL replay. A transaction blocks replay for 12 s, unless
 # max_standby_streaming_delay cancels it sooner.
+# Expected verdict: pass.
 title: Block WAL replay on the synchronous standby with a long transaction
 cluster:
   preset: patroni

@@ -1,6 +1,7 @@
 # Goal: an open transaction on the failover candidate does not prevent a failover.
 # Method: the transaction blocks WAL replay, and then the primary is powered off. A standby must replay all its WAL
 # before promotion, so max_standby_streaming_delay has to cancel the transaction.
+# Expected verdict: pass.
 title: Power off the primary while a query blocks WAL replay on the failover candidate
 cluster: {preset: patroni, profile: fast, postgresql: {parameters: {max_standby_streaming_delay: 10s}}}
 workload: {append: {clients: 4, rate: 50/s}}

@@ -1,6 +1,7 @@
 # Goal: commits do not stall while a synchronous standby keeps disconnecting.
 # Method: its replication traffic is blocked three times for 5 s, which is much less than wal_sender_timeout. With
 # sync=quorum, the other standby confirms the commits instead.
+# Expected verdict: pass.
 title: Repeatedly disconnect a synchronous standby
 cluster:
   preset: patroni

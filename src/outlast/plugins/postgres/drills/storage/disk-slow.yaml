@@ -1,5 +1,6 @@
 # Goal: a slow disk delays commits, but causes no long outage and no data loss.
 # Method: the primary's disk is limited to 20 writes per second for 15 s (requires root).
+# Expected verdict: pass.
 title: Throttle the primary's disk and check for downtime and data loss
 cluster: {disks: on}
 workload: {append: {clients: 8, rate: 500/s}}

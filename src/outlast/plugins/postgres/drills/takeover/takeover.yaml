@@ -1,6 +1,7 @@
 # Goal: the cluster becomes healthy again after a complete shutdown.
 # Method: all cluster managers and servers are shut down cleanly, followed by the DCS. They are all started together 3
 # s later. This repeats every 3 minutes, so --duration 30m runs ten cycles.
+# Expected verdict: pass.
 title: Shut down the entire cluster and start it again
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:

@@ -1,6 +1,7 @@
 # Goal: clients can still connect after the certificate authority (CA) is replaced.
 # Method: the new CA certificate is distributed to all hosts and clients, and then the servers get new certificates.
 # The primary terminates all sessions to force new TLS handshakes.
+# Expected verdict: pass.
 title: Replace the certificate authority under load
 cluster: {tls: on}
 workload: {append: {clients: 4, rate: 50/s}}

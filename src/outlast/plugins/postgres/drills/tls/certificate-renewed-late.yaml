@@ -1,5 +1,6 @@
 # Goal: open sessions survive the expiry of the primary's certificate, and new sessions work after renewal.
 # Method: the certificate is expired for 3 s. After the renewal, the primary terminates all sessions.
+# Expected verdict: pass.
 title: Renew an expired certificate before clients reconnect
 cluster: {tls: on}
 workload: {append: {clients: 4, rate: 50/s}}

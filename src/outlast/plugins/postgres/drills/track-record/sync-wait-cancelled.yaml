@@ -2,6 +2,7 @@
 # Method: the WAL receivers are suspended, so commits block. The blocked statements are cancelled, and PostgreSQL
 # returns success with a warning that they were committed only locally. The primary is then powered off, and a standby
 # is promoted.
+# Expected verdict: pass.
 # Source: PostgreSQL manual, "Planning for High Availability".
 title: Cancel commits that are waiting for a standby, then power off the primary
 workload: {append: {clients: 8, rate: 300/s}}

@@ -1,6 +1,7 @@
 # Goal: a standby is promoted even though the failed primary had written unreplicated WAL.
 # Method: replication is blocked under load. The primary keeps writing WAL while its commits wait, and Patroni
 # publishes its WAL position. The primary is powered off before the standbys receive that WAL, and stays off.
+# Expected verdict: pass.
 # Source: patroni#3703. With maximum_lag_on_failover=0, no standby ever becomes eligible for promotion.
 title: Power off the primary before any standby has received its latest WAL
 cluster: {sync: strict, profile: fast}

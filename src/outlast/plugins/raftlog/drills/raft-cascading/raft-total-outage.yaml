@@ -1,6 +1,7 @@
 # Goal: after a total outage, the cluster recovers every acknowledged message and accepts writes within 10 s.
 # Method: the members are killed one at a time, and then all are restarted together. No write may be accepted while only
 # one member is running.
+# Expected verdict: pass.
 title: Kill all members one at a time, then restart the cluster
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}

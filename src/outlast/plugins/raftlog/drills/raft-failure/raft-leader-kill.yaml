@@ -1,5 +1,6 @@
 # Goal: when the leader dies, the other members elect a new leader and no acknowledged message is lost.
 # Method: eight clients append at a steady rate. The leader is killed with SIGKILL and restarted 8 s later.
+# Expected verdict: pass.
 title: Kill the Raft leader and check that a new leader is elected
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}

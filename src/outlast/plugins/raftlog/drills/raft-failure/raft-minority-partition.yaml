@@ -1,6 +1,7 @@
 # Goal: a partitioned follower does not block writes.
 # Method: one follower is partitioned from its peers and from the clients for 8 s. The majority must keep accepting
 # writes.
+# Expected verdict: pass.
 title: Partition one follower and check that writes continue
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}

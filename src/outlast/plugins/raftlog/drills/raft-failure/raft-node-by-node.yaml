@@ -1,5 +1,6 @@
 # Goal: the cluster accepts writes only while a majority of its members is running.
 # Method: two followers are killed in turn. Both are restarted 8 s after the second kill.
+# Expected verdict: pass.
 title: Kill followers one at a time until the cluster loses quorum
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}

@@ -1,6 +1,7 @@
 # Goal: a consumer group survives repeated leader failures, and each message is delivered to exactly one consumer.
 # Method: three clients append to ten partitions, and five consumers read them. The leader, which is also the group
 # coordinator, is killed six times with SIGKILL and restarted 3 s later each time.
+# Expected verdict: pass.
 # Source: Kafka's guarantees for consumer groups.
 title: Kill the leader six times while a consumer group is reading
 cluster: raftlog

@@ -5,6 +5,7 @@
 # the first half of the run.
 # Set the length with --duration. Members take about 25 minutes to warm up, and a precise estimate of file descriptor
 # growth takes hours.
+# Expected verdict: pass.
 title: Check long-running members for memory, file descriptor and disk leaks
 cluster:
   preset: raftlog

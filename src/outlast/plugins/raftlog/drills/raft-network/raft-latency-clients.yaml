@@ -1,5 +1,6 @@
 # Goal: no acknowledged message is lost with 100 ± 20 ms of latency between clients and members.
 # Method: the latency is applied for 12 s to all links between clients and members.
+# Expected verdict: pass.
 title: Add 100 ± 20 ms of latency between clients and members
 cluster: raftlog
 workload: {log: {clients: 24, rate: 40/s}}

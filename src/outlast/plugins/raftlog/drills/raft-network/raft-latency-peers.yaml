@@ -1,5 +1,6 @@
 # Goal: no acknowledged message is lost with 100 ± 20 ms of latency between members.
 # Method: the latency is applied for 12 s to all links between members.
+# Expected verdict: pass.
 title: Add 100 ± 20 ms of latency between members
 cluster: raftlog
 workload: {log: {clients: 24, rate: 40/s}}

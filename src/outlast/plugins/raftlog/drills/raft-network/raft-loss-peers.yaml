@@ -1,5 +1,6 @@
 # Goal: no acknowledged message is lost with 20% packet loss between members.
 # Method: the packet loss is applied for 12 s to all links between members.
+# Expected verdict: pass.
 title: Drop 20% of the packets between members
 cluster: raftlog
 workload: {log: {clients: 24, rate: 40/s}}

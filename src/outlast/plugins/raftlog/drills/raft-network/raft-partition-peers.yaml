@@ -1,5 +1,6 @@
 # Goal: a leader that cannot reach its peers stops acknowledging writes, and the other members elect a new leader.
 # Method: the leader is partitioned from its peers for 8 s, but stays reachable by clients.
+# Expected verdict: pass.
 title: Partition the leader from its peers
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}

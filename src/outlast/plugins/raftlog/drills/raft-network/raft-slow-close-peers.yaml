@@ -1,6 +1,7 @@
 # Goal: no acknowledged message is lost when connection closes between members are delayed by 5 s.
 # Method: the delay is applied for 12 s to all links between members. The leader is killed during that time to force
 # connections to close.
+# Expected verdict: pass.
 title: Delay TCP connection closes between members by 5 s
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}

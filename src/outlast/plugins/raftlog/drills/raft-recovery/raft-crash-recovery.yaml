@@ -1,5 +1,6 @@
 # Goal: after SIGKILL, a member recovers every message from its write-ahead log.
 # Method: a follower is killed with SIGKILL and restarted 4 s later. The same is then done to the leader.
+# Expected verdict: pass.
 title: Kill a follower, then the leader, and check crash recovery
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}

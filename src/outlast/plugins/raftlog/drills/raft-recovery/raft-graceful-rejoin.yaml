@@ -1,5 +1,6 @@
 # Goal: a member that was shut down cleanly catches up soon after it restarts.
 # Method: a follower is stopped with SIGTERM and restarted 6 s later, while clients keep appending.
+# Expected verdict: pass.
 title: Stop a follower cleanly and check that it catches up after a restart
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}

@@ -1,6 +1,7 @@
 # Goal: members can be restarted one at a time under load, as in a rolling upgrade.
 # Method: each member is stopped with SIGTERM and restarted, and must rejoin before the next one is stopped. The leader
 # transfers leadership before it shuts down.
+# Expected verdict: pass.
 title: Perform a rolling restart of all members under load
 cluster: raftlog
 needs: [restartable]

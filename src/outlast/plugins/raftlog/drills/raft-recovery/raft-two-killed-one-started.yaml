@@ -1,5 +1,6 @@
 # Goal: when two of three members fail and one returns, writes resume and no acknowledged message is lost.
 # Method: two followers are killed. One is restarted after 6 s, and the other after 16 s.
+# Expected verdict: pass.
 title: Kill two members, restart one, and check that writes resume
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}

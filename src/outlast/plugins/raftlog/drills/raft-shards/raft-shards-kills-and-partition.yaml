@@ -3,6 +3,7 @@
 # Method: twelve clients append to twelve partitions, two per shard. The leader of shard 0 is killed with SIGKILL, then
 # one of its followers is killed, and then its leader is partitioned from its peers. Shard leadership is rebalanced each
 # time a member returns.
+# Expected verdict: pass.
 # Source: Raft's safety properties, applied to several groups that share one write-ahead log.
 title: Kill and partition members of a cluster with six shards
 cluster: {preset: raftlog, shards: 6}

@@ -1,6 +1,7 @@
 # Goal: under sustained load and repeated failures, no acknowledged message is lost and all members stay consistent.
 # Method: every minute the leader is killed, then a follower loses power, and then the leader is partitioned.
 # Set the length with --duration, for example 60s, 10m or 24h.
+# Expected verdict: pass.
 title: Inject repeated failures under sustained load
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}

@@ -3,6 +3,7 @@
 # Method: four clients continuously send, consume and produce in transactions, so some transactions are always open. The
 # leader, which is also the transaction coordinator, is killed four times with SIGKILL and restarted 3 s later each
 # time.
+# Expected verdict: pass.
 # Source: Kafka's guarantees for transactional producers (KIP-98); Jepsen's tests of Redpanda and Bufstream.
 title: Kill the leader four times and check that transactions stay atomic
 cluster: raftlog

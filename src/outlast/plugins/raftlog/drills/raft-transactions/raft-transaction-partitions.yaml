@@ -2,6 +2,7 @@
 # Method: four clients send, consume and produce in transactions. The leader is partitioned from its peers. The next
 # leader is partitioned from both its peers and the clients, which delays client requests until the partition heals.
 # Finally, all members are partitioned from each other.
+# Expected verdict: pass.
 # Source: Jepsen's test of Bufstream, in which delayed requests caused torn transactions (KAFKA-17754).
 title: Partition the leader and check that transactions stay atomic
 cluster: raftlog

@@ -1,6 +1,7 @@
 # Goal: single-key reads and writes stay linearizable while the leader crashes or hangs.
 # Method: the leader is killed. Later the new leader is paused for 4 s, and resumes still believing that it is the
 # leader.
+# Expected verdict: pass.
 title: Kill and pause the leader and check linearizability
 cluster: raftlog
 workload: {kv: {clients: 6, rate: 150/s}}

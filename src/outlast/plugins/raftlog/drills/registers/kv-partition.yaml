@@ -2,6 +2,7 @@
 # Method: each client reads from a fixed member, writes, and runs compare-and-set. First a follower and then the leader
 # is partitioned from its peers but not from the clients, so that stale reads can be observed. The history is then
 # checked for linearizability.
+# Expected verdict: pass.
 # Source: Jepsen's etcd tests; Porcupine's etcd model.
 title: Partition a follower, then the leader, and check linearizability
 cluster: raftlog

@@ -1,6 +1,7 @@
 # Goal: acknowledged messages are on disk, so they survive a simultaneous power failure of all members.
 # Method: each member has a dedicated disk. All members lose power and their unsynced writes at the same time, and boot
 # 4 s later. With --set fsync=off, acknowledged messages are lost and the drill fails. Requires root.
+# Expected verdict: pass.
 # Source: ALICE (Pillai et al., OSDI 2014).
 title: Cut the power to all members at once and check for data loss
 cluster: {preset: raftlog, disks: on}

@@ -1,6 +1,7 @@
 # Goal: a former primary that starts PostgreSQL at boot acknowledges no writes after a failover.
 # Method: the primary's host stays off until after the failover, and then boots as a primary. Fencing is configured but
 # does not trigger, so only synchronous replication blocks its commits. The node is rejoined as a standby 10 s later.
+# Expected verdict: pass.
 # Source: EnterpriseDB/repmgr issue 766.
 title: Reboot a former primary that starts PostgreSQL automatically
 cluster:

@@ -1,6 +1,7 @@
 # Goal: a partitioned standby does not promote itself while the primary is still accepting writes.
 # Method: the standby and the primary are in different locations. repmgrd promotes a standby only if it can reach a node
 # in the primary's location. Clients can reach both servers.
+# Expected verdict: pass.
 # Source: EnterpriseDB/repmgr issue 439; repmgr documentation, "Handling network splits with repmgrd".
 title: Partition a standby that is in a different location from the primary
 cluster:
