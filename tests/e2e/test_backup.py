@@ -130,14 +130,5 @@ def test_the_drill_restores_every_acknowledged_write_on_each_system(system: str)
     assert (again.code, _restorable(again.json)["value"]) == (0, 0)
 
 
-@pytest.mark.slow
-def test_broken_archives_are_found_and_a_failover_between_is_followed() -> None:
-    ran = outlast("suite", "backup", "--profile", "fast", "--json", timeout_s=600)
-    assert ran.code == 0, ran.err + ran.out
-    outcomes = {one["drill"]: one.get("outcome") for one in ran.json["drills"]}
-    assert outcomes["archive-gap"] == outcomes["archive-silent"] == "expected fail: found"
-    assert {"point-in-time", "archive-through-failover"} <= outcomes.keys()
-
-
 def _restorable(document: Any) -> Any:
     return next(one for one in document["checks"] if one["name"] == "restorable")

@@ -1,4 +1,4 @@
-"""Drills whose verdict is known, each on a cluster of its own: minutes, so run by hand with ``make proof``."""
+"""Verdicts of drills on clusters that the release check does not run them on. ``make proof`` runs these."""
 
 from __future__ import annotations
 
@@ -8,18 +8,7 @@ from program import USERS, outlast
 PASS, FAIL = 0, 1
 
 KNOWN = [
-    ("primary-power-off", PASS),
     ("primary-power-off --profile fast --set sync=quorum", PASS),
-    ("primary-rejoin --profile fast", PASS),
-    ("standby-power-off", PASS),
-    ("switchover", PASS),
-    ("dcs-leader-kill", PASS),
-    ("primary-partition --set sync=off", FAIL),
-    ("primary-partition --set sync=strict", PASS),
-    ("manager-kill --set sync=off --set watchdog=off", FAIL),
-    ("manager-kill --set sync=on --set watchdog=on", PASS),
-    ("candidate-behind", PASS),
-    ("primary-power-off --system streaming", PASS),
     ("primary-partition --system streaming --profile fast", PASS),
     ("frozen-primary --system streaming --profile fast", PASS),
     ("primary-power-off --system pgpool", PASS),

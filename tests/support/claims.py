@@ -63,7 +63,6 @@ PROMOTE_ONLY = " ".join(
 )
 
 CLAIMS = (
-    Claim("drill primary-power-off", 0, moved),
     Claim("drill postgres-kill --profile fast", 0, clean, took_s=45),
     Claim("drill primary-partition --set sync=off", 1, lambda run: lost_for(run, "async")),
     Claim("drill manager-kill --set sync=off --set watchdog=off", 1, two_writers),
@@ -76,7 +75,6 @@ CLAIMS = (
         "drill long-fork", 1, lambda run: anomalies(run, "long-fork", "G-nonadjacent", "G-single-realtime")
     ),
     Claim("drill power-loss --set fsync=off", 1, lambda run: lost_for(run, "fsync-off"), root=True),
-    Claim("drill point-in-time", 0, lambda run: check(run, "restorable")["verdict"] == "pass"),
     Claim("drill primary-power-off --route haproxy", 0, moved),
     Claim("drill primary-power-off --system streaming", 0, moved),
     Claim("drill primary-power-off --system pg_auto_failover", 0, moved),
@@ -110,9 +108,5 @@ CLAIMS = (
         1,
         lambda run: check(run, "split_brain")["verdict"] == "fail",
     ),
-    Claim("suite failover", 0, alive, took_s=600),
-    Claim("suite raft-failure", 0, alive, took_s=600),
-    Claim("suite consensus", 0, alive, took_s=600),
-    Claim("suite track-record", 0, alive, took_s=3000),
     Claim("chaos --duration 60 --seed 7", 0, alive, took_s=600),
 )

@@ -71,6 +71,14 @@ def _problems(report: Report) -> str:
     return "; ".join(f"{check['name']} {check['verdict']}: {check['summary']}" for check in checks)
 
 
+def judge_alerts(report: Report) -> Outcome:
+    """Judge the alerts drill, which passes even if it had to skip some alerts."""
+    if report["verdict"] != "pass":
+        return "failed", f"verdict: {report['verdict']}"
+    skipped = "; ".join(f"{row['alert']}: {row['skipped']}" for row in report["alerts"] if row["skipped"])
+    return "skipped" if skipped else "passed", skipped
+
+
 def judge_assessment(report: Report) -> Outcome:
     """Judge the assessment of an asynchronous cluster: it must find the data loss and test a fix that prevents it."""
     if report["ended"] != "complete" or report["verdict"] == "unknown":

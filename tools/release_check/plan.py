@@ -28,8 +28,8 @@ GROWTH_SUITE, GROWTH_S = "raft-growth", 120
 """This suite takes three hours as shipped. It runs for two rounds of its faults, without its growth limits."""
 ALONE_SUITES = ("drivers", "isolation", "raft-cascading", "raft-failure")
 """These keep every core busy, or have time limits that a second lab could break."""
-ALONE_GUIDES = ("readme", "assess", "failure-rates", "your-files", "loose-files")
-"""These start several labs themselves."""
+ALONE_GUIDES = ("readme", "assess", "failure-rates", "driver-settings")
+"""These start several labs themselves, or run one of those suites."""
 
 WHOLE_SUITE_TESTS_MAX = 15
 PART_TESTS = 4
@@ -72,7 +72,7 @@ def product_items() -> list[Item]:
         for name in drill_names()
         if name not in covered
     ]
-    items.append(Item("drill", ALERTS_DRILL, 400))
+    items.append(Item("drill", ALERTS_DRILL, 300, alone=True))
     return items + [Item("assess", manager, 600, alone=True) for manager in MANAGERS]
 
 
@@ -101,7 +101,7 @@ def guide_items() -> list[Item]:
     if done.returncode or not tests:
         raise SystemExit(f"cannot list the tests of {MANUAL_TESTS}:\n{done.stdout}{done.stderr}")
     alone = {test for test in tests if any(page in test for page in ALONE_GUIDES)}
-    return [Item("guide", test, 600 if test in alone else 200, test in alone) for test in tests]
+    return [Item("guide", test, 600 if test in alone else 150, test in alone) for test in tests]
 
 
 def batches(items: Sequence[Item]) -> list[list[Item]]:
@@ -124,6 +124,8 @@ def command(batch: Sequence[Item], junit: Path) -> list[str]:
         arguments += ["--profile=fast", "--set=sync=off", "--budget=30m"]
     if kind == "suite":
         arguments += ["--only", ",".join(item.test for item in batch)]
+    if target == ALERTS_DRILL:
+        arguments += ["--system=patroni-3dcs", "--profile=fast"]  # a cluster on which every alert can fire
     if target == GROWTH_SUITE:
         arguments += [f"--duration={GROWTH_S}s", "--set=checks={outage_s: 15s}"]
     return arguments

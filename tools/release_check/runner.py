@@ -128,6 +128,8 @@ def outcome(item: Item, logs: Path, exit_code: int) -> judge.Outcome:
         report = json.loads((logs / "stdout").read_text())
         if exit_code != EXIT_CODES[report["verdict"]]:
             return "failed", f"exit code {exit_code} with the verdict {report['verdict']}"
+        if item.target == plan.ALERTS_DRILL:
+            return judge.judge_alerts(report)
         if item.kind == "assess":
             return judge.judge_assessment(report)
         if item.kind == "suite":
@@ -241,8 +243,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     estimate_s = sum(item.estimate_s / (1 if item.alone else options.jobs) for item in pending)
     print(f"{len(pending)} of {len(items)} items to run, in roughly {estimate_s / 60:.0f} min", flush=True)
     if not options.status:
-        signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
-        signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
         try:
             asyncio.run(run_items(pending, results, options.jobs))
         except KeyboardInterrupt:
