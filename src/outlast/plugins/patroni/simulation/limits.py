@@ -57,6 +57,8 @@ _ARCHIVE: Final = "the WAL archive is not modelled"
 _LAG: Final = "replication lag is not modelled"
 _PATRONI_LIMITS: Final = {
     "slots": _SLOTS,
+    "postgresql.parameters_primary": "parameters do not depend on the role",
+    "postgresql.parameters_replica": "parameters do not depend on the role",
     "restapi.allowlist": "the REST API accepts every request",
     "etcd3": "Patroni connects directly to each etcd member of the lab",
     "pause": "pause mode is not modelled",

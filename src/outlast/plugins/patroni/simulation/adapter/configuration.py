@@ -13,7 +13,7 @@ class PatroniConfig(dict[str, Any]):
     """A node's file merged with the dynamic configuration, which never changes during a run."""
 
     dynamic_configuration: Mapping[str, Any]
-    set_dynamic_configuration = save_cache = staticmethod(nothing)
+    set_dynamic_configuration = save_cache = build_effective_postgresql_configuration = staticmethod(nothing)
 
 
 class ServerConfigHandler:
@@ -25,6 +25,7 @@ class ServerConfigHandler:
     check_directories = replace_pg_hba = replace_pg_ident = staticmethod(nothing)
     resolve_connection_addresses = save_configuration_files = setup_server_parameters = staticmethod(nothing)
     effective_configuration = None
+    _strict_placeholder = "*"
 
     def __init__(
         self, context: Context, global_config: Any, postgresql: Any, config: Mapping[str, Any]
@@ -53,7 +54,7 @@ class ServerConfigHandler:
         """Make a primary that is adopted in strict mode wait for a standby."""
         modes = self._global_config
         if modes.is_synchronous_mode and modes.is_synchronous_mode_strict and self._standby_names is None:
-            self.set_synchronous_standby_names("*")
+            self.set_synchronous_standby_names(self._strict_placeholder)
 
     def write_postgresql_conf(self, _configuration: object = None) -> None:
         """Write the settings to disk."""

@@ -75,7 +75,7 @@ def _install_process(sandbox: Sandbox, context: Context) -> object:
         "platform": stand_in(system=lambda: "Linux", python_version=lambda: "3"),
         "logging": stand_in(getLogger=lambda _name: log, DEBUG=10),
         "patroni.log": stand_in(PatroniLogger=lambda: manager),
-        "patroni.config": stand_in(Config=PatroniConfig),
+        "patroni.config": stand_in(Config=PatroniConfig, ROLE_CONFIG_SUFFIX_MAP={}),
         "patroni.request": stand_in(PatroniRequest=lambda *_config: call_peer, get=None),
     }
     return manager
@@ -83,7 +83,10 @@ def _install_process(sandbox: Sandbox, context: Context) -> object:
 
 def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
     def handler(postgresql: object, config: dict[str, Any]) -> ServerConfigHandler:
-        return ServerConfigHandler(context, sandbox.load("patroni.global_config"), postgresql, config)
+        made = ServerConfigHandler(context, sandbox.load("patroni.global_config"), postgresql, config)
+        sync = sandbox.load("patroni.postgresql.sync")
+        made._strict_placeholder = getattr(sync, "SYNC_STRICT_PLACEHOLDER", "*")  # new after Patroni 4.1
+        return made
 
     def modified_at(history_file: str) -> float | None:
         is_there = int(Path(history_file).stem, 16) == context.server.branch.timeline > 1

@@ -84,8 +84,8 @@ class ServerPrograms:
                 return 1
             case ["pg_rewind", "--help"]:
                 pass
-            case ["pg_rewind", *_, "--source-server", source]:
-                return self._rewind(server, source)
+            case ["pg_rewind", *_]:
+                return self._rewind(server, argv[argv.index("--source-server") + 1])
             case ["postgres", "--single", *_]:
                 context.spend(0.3)
                 if server.process.is_alive:
@@ -192,7 +192,7 @@ def install(sandbox: Sandbox, context: Context, programs: ServerPrograms) -> Non
 
     class PostmasterProcess(Postmaster):
         @staticmethod
-        def from_pidfile(_directory: str) -> Postmaster | None:
+        def from_pidfile(*_paths: str) -> Postmaster | None:
             return PostmasterProcess(context) if context.server.process.is_alive else None
 
         @staticmethod

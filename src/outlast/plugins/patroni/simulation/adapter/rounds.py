@@ -71,8 +71,8 @@ class HaRounds:
         context, ha = self._context, self._ha
         if context.clock.now - began > _IDLE_ROUND_MAX_S or context.world.key("leader") is None:
             return False
-        # With quorum commit, a new leader leaves the synchronous standbys alone for loop_wait.
-        return not (self._is_leader and began - ha._promote_timestamp <= ha.dcs.loop_wait)
+        # With quorum commit, a new leader leaves the synchronous standbys alone for loop_wait (up to Patroni 4.1).
+        return not (self._is_leader and began - getattr(ha, "_promote_timestamp", 0) <= ha.dcs.loop_wait)
 
     def _repeat(self) -> bool:
         context, ha, dcs = self._context, self._ha, self._ha.dcs
