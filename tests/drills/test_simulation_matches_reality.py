@@ -14,7 +14,6 @@ from typing import Any, Final
 
 import pytest
 from program import outlast
-from skips import cannot
 
 from outlast.config import load_cluster, load_drill
 from outlast.plugins.patroni.settings import TIMINGS
@@ -162,10 +161,6 @@ def test_a_real_cluster_has_the_verdict_and_the_outage_of_the_simulation(name: s
     figures = ", ".join(f"{key} {real[key]:.1f} (simulated {median(runs, key):.1f})" for key in CHECKS)
     print(f"\n{name}: {real['verdict']}, {figures}")
 
-    # Overload explains no lost write and no second writer, so these are compared on any machine.
     for key in ("acked_lost", "two_writers_s"):
         assert {getattr(run, key) > 0 for run in runs} == {real[key] > 0}, figures
-    found = differences(case, real, runs)
-    if found:
-        cannot(real["lateness"]["too_busy"])
-    assert not found, figures
+    assert not differences(case, real, runs), f"{figures}; overload: {real['lateness']['too_busy']}"

@@ -61,10 +61,6 @@ def examples(session: str) -> Iterator[str]:
         yield from [EXAMPLES[name][int(number) - 1]] if number else EXAMPLES[name]
 
 
-def test_every_command_has_an_example_that_is_run() -> None:
-    assert {line.split()[0] for session in SESSIONS for line in examples(session)} == set(EXAMPLES)
-
-
 def interrupt_once_it_prints(words: list[str], log: Path) -> None:
     with log.open("w") as file, subprocess.Popen(command(*words), stdout=file, stderr=file) as running:
         try:
@@ -102,6 +98,8 @@ def prepare(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
 @needs("pgbackrest", "prometheus")
 @pytest.mark.parametrize("session", SESSIONS)
 def test_the_examples_succeed(session: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    listed = {line.split()[0] for name in SESSIONS for line in examples(name)}
+    assert listed == set(EXAMPLES), "add an example of each command to SESSIONS"
     shutil.copytree(SAMPLES / "imports/compose", tmp_path, dirs_exist_ok=True)
     shutil.copy(SAMPLES / "drill.yaml", tmp_path)
     (tmp_path / "cluster.yaml").write_text(
