@@ -1,4 +1,4 @@
-# A tag vX.Y.Z is built, checked and published to PyPI, without a stored password (docs.pypi.org, "Trusted Publishers").
+# A tag vX.Y.Z is tested, built and published to PyPI, without a stored password (docs.pypi.org, "Trusted Publishers").
 name: release
 on:
   push:
@@ -7,6 +7,8 @@ on:
 permissions: {contents: read}
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
   build:
     runs-on: ubuntu-24.04
     steps:
@@ -19,7 +21,7 @@ jobs:
       - uses: actions/upload-artifact@v4
         with: {name: dist, path: dist}
   publish:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     environment: pypi
     permissions: {id-token: write}
