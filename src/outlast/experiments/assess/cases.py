@@ -186,9 +186,8 @@ class Confirmed:
     @property
     def worst(self) -> RunOutcome:
         """The run that shows it most strongly."""
-        return max(
-            self.case.first.showing(self.kind), key=lambda run: (not self.case.accepts(run), self.size(run))
-        )
+        runs, is_loss = self.case.first.showing(self.kind), self.kind is FindingKind.LOST_WRITES
+        return max(runs, key=lambda run: (is_loss and not self.case.accepts(run), self.size(run)))
 
     def size(self, outcome: RunOutcome) -> float:
         """Return the figure by which runs with this finding compare."""

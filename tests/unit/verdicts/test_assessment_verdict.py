@@ -1,0 +1,367 @@
+"""An assessment passes only if every failure was tested and met the objectives. The same goes for a fix."""
+
+from dataclasses import replace
+from functools import cache
+
+import pytest
+from scripted_labs import Happening, report_of
+
+from outlast.checkers.base import Verdict, worst
+from outlast.config import load_cluster
+from outlast.config.loader import stored_drill
+from outlast.errors import UnavailableError
+from outlast.experiments.assess import assessor, result
+from outlast.experiments.assess.cases import Confirmed, FailureCase, Proof, Suspicion
+from outlast.experiments.assess.experiment import Experiment
+from outlast.experiments.assess.outcome import RunOutcome, Sighting, outcome_of
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._lab_differences import LabDifference
+from outlast.history._review import ReviewItem
+from outlast.history.assessment import FindingKind, RecoveryObjectives, TriedRemedy
+from outlast.systems.assessment import FailureMode, Remedy
+from outlast.systems.registry import system
+
+LOSS, SPLIT, SLOW = FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS, FindingKind.SLOW_RECOVERY
+NO_FAILOVER, NO_REJOIN = FindingKind.NO_FAILOVER, FindingKind.NO_REJOIN
+NEEDLESS, EVERY_KIND = FindingKind.NEEDLESS_FAILOVER, frozenset(FindingKind)
+FIX = {"sync": "on"}
+ERROR = ReviewItem(file="patroni.yml", line=1, severity="error", summary="ttl is too short")
+
+
+@cache
+def spec():
+    return load_cluster("patroni")
+
+
+@cache
+def experiment(name="a", faults=1, **traits):
+    """Return a fault of 30 s. A failover may take 10 s, which is also the limit."""
+    document = {
+        "name": name,
+        "workload": {"append": {}},
+        "timeline": [{"at": 2, "fault": "net_partition", "on": "primary", "heal": 30}] * faults,
+        "duration": 50,
+        "checks": {"acked_lost": 0, "outage_s": 10, "leader_changes": int(not traits.get("tolerated"))},
+    }
+    drill = stored_drill(document, name)
+    return Experiment(FailureMode(drill=drill, **traits), spec(), drill, 10, 10)
+
+
+def run(*kinds, rules=(), **figures):
+    usual = {"open_kinds": frozenset(), "acked": 100, "acked_lost": 0, "outage_s": 5.0}
+    return RunOutcome(seed=1, found={kind: Sighting(kind, rules=rules) for kind in kinds}, **usual | figures)
+
+
+def loss(count, *kinds, **figures):
+    return run(LOSS, *kinds, **{"acked_lost": count, "is_plain_loss": True} | figures)
+
+
+def case(*runs, of=None, fixed=None, suspicion=None, **objectives):
+    made = FailureCase(
+        of or experiment(), RecoveryObjectives(**objectives), lambda same, _: fixed or same, suspicion
+    )
+    made.first.outcomes += runs
+    return made
+
+
+def verdict(*cases):
+    return result.verdict_of(cases, is_partial=False)
+
+
+CLEAN, SPOILED = run(), RunOutcome(seed=1, gap="the fault had no effect")
+UNTIMED = run(gap="too busy", open_kinds=frozenset({SLOW}))
+
+
+@pytest.fixture(autouse=True)
+def manager(monkeypatch):
+    """Return a function that sets what the manager's methods return."""
+
+    def answer(**answers):
+        for name, value in answers.items():
+            monkeypatch.setattr(type(system("patroni")), name, lambda *_, value=value: value)
+
+    answer(intended_wait="", remedies=[Remedy(FIX, "")], advice="", untested_failures=(), _review=())
+    return answer
+
+
+@pytest.mark.parametrize(
+    ("runs", "objectives", "expected"),
+    [
+        ([CLEAN], {}, "pass"),
+        ([SPOILED, CLEAN], {}, "pass"),
+        ([], {}, "unknown"),
+        ([SPOILED], {}, "unknown"),
+        ([UNTIMED], {}, "unknown"),
+        ([run(gap="a check failed", has_other_failure=True), CLEAN], {}, "unknown"),
+        *(([CLEAN, run(kind)], {}, "fail") for kind in FindingKind),
+        ([loss(5)], {"rpo_writes": 5}, "pass"),
+        ([loss(5), loss(6)], {"rpo_writes": 5}, "fail"),
+        ([loss(5), loss(1, is_plain_loss=False)], {"rpo_writes": 5}, "fail"),
+        ([loss(5, SLOW)], {"rpo_writes": 5}, "fail"),
+        ([loss(9, lost_window_s=1), loss(2, lost_window_s=3)], {"rpo_s": 2}, "fail"),
+    ],
+)
+def test_the_worst_run_of_the_worst_failure_decides(runs, objectives, expected):
+    assert verdict(case(CLEAN), case(*runs, **objectives)) == expected
+
+
+def test_a_simulated_suspect_decides_nothing():
+    suspect = case(loss(1), suspicion=Suspicion(LOSS))
+    assert (verdict(suspect), verdict(case(CLEAN), suspect)) == ("unknown", "pass")
+
+
+@pytest.mark.parametrize(
+    ("runs", "rto_s", "expected"),
+    [
+        ([run(SLOW, outage_s=40)], None, "pass"),
+        ([run(SLOW, outage_s=41)], None, "fail"),
+        ([run(NO_FAILOVER, outage_s=None)], None, "fail"),
+        ([run(NO_FAILOVER, outage_s=30)], 30, "pass"),
+        ([run(NO_FAILOVER, outage_s=31)], 30, "fail"),
+        ([run(SPLIT)], None, "fail"),
+        ([run(SLOW, outage_s=29), loss(1, SLOW, outage_s=35)], 30, "fail"),
+    ],
+)
+def test_an_intended_wait_must_end_soon_after_the_heal_and_meet_the_rto(manager, runs, rto_s, expected):
+    manager(intended_wait="strict mode waits for a standby")
+    for origin in ("standard", "weakness")[: 2 if rto_s else 1]:
+        assert verdict(case(*runs, of=experiment(origin=origin), rto_s=rto_s, rpo_writes=1)) == expected
+
+
+@pytest.mark.parametrize(
+    ("origin", "faults", "outcome", "has_remedy", "expected"),
+    [
+        ("weakness", 1, run(SLOW), False, "pass"),
+        ("weakness", 2, run(SLOW), True, "pass"),
+        ("weakness", 1, run(SLOW), True, "fail"),
+        ("weakness", 2, run(SLOW, rules=("known-cause",)), True, "fail"),
+        ("weakness", 2, loss(1), False, "fail"),
+        ("standard", 2, run(SLOW), False, "fail"),
+    ],
+)
+def test_only_unavoidable_downtime_is_a_remaining_risk(
+    manager, origin, faults, outcome, has_remedy, expected
+):
+    manager(remedies=[Remedy(FIX, "")] * has_remedy)
+    assert (
+        verdict(case(outcome, of=experiment(faults=faults, origin=origin, needs_failover=True))) == expected
+    )
+
+
+def attempt(before, after, **options):
+    failure = case(*before, **options)
+    failure.trial_with(FIX).outcomes += after
+    return Confirmed(failure, next(iter(before[0].found))).attempt(FIX).proof
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "proof"),
+    [
+        ([loss(9)], [CLEAN], Proof.VERIFIED),
+        ([loss(9)], [loss(2)], Proof.VERIFIED),
+        ([loss(9, NO_REJOIN)], [run(NO_REJOIN)], Proof.VERIFIED),
+        ([loss(9)], [UNTIMED], Proof.VERIFIED),
+        ([loss(9)], [run(outage_s=11)], Proof.VERIFIED),
+        ([loss(9)], [CLEAN, loss(3)], Proof.FAILED),
+        ([loss(2)], [loss(1)], Proof.FAILED),
+        ([loss(9)], [run(SPLIT)], Proof.FAILED),
+        ([loss(9)], [loss(1, NO_REJOIN)], Proof.FAILED),
+        ([loss(9)], [], Proof.OPEN),
+        ([loss(9)], [SPOILED], Proof.OPEN),
+        ([loss(9)], [SPOILED, SPOILED], Proof.FAILED),
+        ([loss(9)], [replace(SPOILED, is_refused=True)], Proof.FAILED),
+        ([loss(9)], [run(open_kinds=frozenset({SPLIT}))], Proof.OPEN),
+        ([loss(9), CLEAN], [CLEAN] * 3, Proof.OPEN),
+        ([loss(9), CLEAN], [CLEAN] * 4, Proof.VERIFIED),
+        ([loss(9), CLEAN], [CLEAN, SPOILED, SPOILED], Proof.FAILED),
+        ([run(SLOW)], [run(outage_s=10)], Proof.VERIFIED),
+        ([run(SLOW)], [run(outage_s=11)], Proof.FAILED),
+        ([run(SLOW)], [run(outage_s=11, gap="too busy")], Proof.OPEN),
+    ],
+)
+def test_a_fix_must_remove_the_finding_and_add_none(before, after, proof):
+    assert attempt(before, after, rpo_writes=2) is proof
+
+
+@pytest.mark.parametrize(
+    ("model_s", "failed_over", "proof"),
+    [(60, False, Proof.OPEN), (60, True, Proof.VERIFIED), (10, False, Proof.VERIFIED)],
+)
+def test_timeouts_that_outlast_the_fault_do_not_fix_data_loss(model_s, failed_over, proof):
+    fixed = replace(experiment(), model_s=model_s)
+    assert attempt([loss(9, failed_over=True)], [run(failed_over=failed_over)], fixed=fixed) is proof
+
+
+def test_a_fix_must_not_end_automatic_recovery():
+    manual = experiment(needs_failover=True, needs_manual_recovery="no standby may be promoted")
+    assert attempt([loss(9)], [CLEAN], fixed=manual) is Proof.FAILED
+    assert attempt([loss(9)], [CLEAN], of=manual) is Proof.VERIFIED
+
+
+@pytest.mark.parametrize(
+    ("lost", "after", "is_harmless", "verified"),
+    [(9, [CLEAN], True, True), (9, [CLEAN], False, False), (9, [], True, False), (1, [CLEAN], True, False)],
+)
+def test_a_fix_is_reported_as_verified_only_if_it_harms_no_other_failure(lost, after, is_harmless, verified):
+    failure = case(loss(lost), rpo_writes=1)
+    failure.trial_with(FIX).outcomes += after
+    assert result._remedy(Confirmed(failure, LOSS), is_harmless=is_harmless).verified is verified
+
+
+@pytest.mark.parametrize(
+    ("runs", "expected"),
+    [
+        ([run(outage_s=10)], (0, 10, True, True)),
+        ([CLEAN, run(outage_s=11)], (0, 11, True, False)),
+        ([run(SLOW, outage_s=9)], (0, 9, True, False)),
+        ([CLEAN, loss(1)], (1, 5, True, True)),
+        ([loss(1), loss(3)], (3, 5, False, True)),
+        ([UNTIMED], (0, 5, True, None)),
+        ([replace(UNTIMED, outage_s=20), CLEAN], (0, 5, True, True)),
+        ([run(open_kinds=frozenset({LOSS}), gap="no final read")], (0, 5, None, True)),
+        ([run(outage_s=None)], (0, None, True, None)),
+        ([run(NO_FAILOVER)], (0, 5, True, None)),
+        ([run(SPLIT, recovered_unaided=True)], (0, 5, True, True)),
+    ],
+)
+def test_an_objective_is_met_only_if_the_worst_run_shows_it(runs, expected):
+    (row,) = result.tested_of([case(*runs, rto_s=10, rpo_writes=2), case(SPOILED)])
+    assert (row.acked_lost, row.outage_s, row.meets_rpo, row.meets_rto) == expected
+
+
+def test_the_table_shows_the_longest_split_brain_and_an_outage_that_never_ended():
+    (row,) = result.tested_of([case(run(two_writers_s=0), run(two_writers_s=2, outage_ended=False))])
+    assert (row.two_writers_s, row.outage_ended, row.meets_rto) == (2, False, None)
+
+
+def outcome(happening, of=None, checks=(), suspected=None, **changes):
+    """Return what a run shows. checks: changes to its checks, or further checks, by name."""
+    of = of or experiment()
+    report = report_of(of.drill, happening).document
+    by_name = {check["name"]: check for check in report["checks"]}
+    for name, change in dict(checks).items():
+        by_name[name] = {**by_name.get(name, by_name["split_brain"]), "name": name, **change}
+    overall = worst(Verdict(check["verdict"]) for check in by_name.values())
+    report = {**report, "checks": [*by_name.values()], "verdict": overall, **changes}
+    return outcome_of(RunEnd(0, report), of, 1, suspected)
+
+
+FAILED, UNKNOWN = {"verdict": "fail"}, {"verdict": "unknown"}
+
+
+@pytest.mark.parametrize(
+    ("happening", "checks", "found", "left_open", "has_gap"),
+    [
+        (Happening(acked=1), {}, set(), set(), False),
+        (Happening(), {"differences": UNKNOWN}, set(), set(), False),
+        (Happening(), {"differences": UNKNOWN, "outage": UNKNOWN}, set(), EVERY_KIND, True),
+        (Happening(), {"lost_writes": UNKNOWN}, set(), EVERY_KIND, True),
+        (Happening(acked=0), {}, set(), EVERY_KIND, True),
+        (Happening(took_effect=False, lost=1, outage_s=20), {}, {LOSS}, EVERY_KIND - {LOSS}, True),
+        (Happening(lost=1, outage_s=20, busy=True), {}, {LOSS}, {SLOW}, True),
+        (Happening(lost=1, outage_s=20), {}, {LOSS, SLOW}, set(), False),
+        (Happening(failover=False, outage_s=20), {}, {NO_FAILOVER}, {SLOW}, False),
+        (Happening(two_writers_s=1), {}, {SPLIT}, {SLOW}, False),
+        (Happening(rejoins=False), {}, {NO_REJOIN}, set(), False),
+        (Happening(), {"recovery": FAILED}, {NO_REJOIN}, set(), False),
+        (Happening(), {"fault_effects": FAILED}, {NO_FAILOVER}, {SLOW}, False),
+    ],
+)
+def test_a_run_rules_out_only_what_it_checked(happening, checks, found, left_open, has_gap):
+    shown = outcome(happening, checks=checks)
+    assert (set(shown.found), shown.open_kinds, bool(shown.gap)) == (found, left_open, has_gap)
+    assert not shown.has_other_failure
+
+
+def test_a_failed_check_of_no_known_kind_prevents_a_pass():
+    shown = outcome(Happening(), checks={"from_a_plugin": FAILED})
+    assert shown.gap and not shown.found and verdict(case(shown, CLEAN)) == "unknown"
+
+
+@pytest.mark.parametrize("check", ["recovery", "replicas_equal"])
+def test_a_cluster_without_a_primary_did_not_fail_over(check):
+    shown = outcome(Happening(), checks={check: FAILED}, transitions=[], replicas_equal=None)
+    assert set(shown.found) == {NO_FAILOVER}
+
+
+@pytest.mark.parametrize(("failover", "outage_s"), [(True, 1), (True, 20), (False, 20)])
+def test_a_brief_fault_must_be_tolerated(failover, outage_s):
+    shown = outcome(Happening(failover=failover, outage_s=outage_s), experiment(tolerated=True))
+    assert (set(shown.found), shown.failed_over) == ({NEEDLESS}, failover)
+
+
+@pytest.mark.parametrize(
+    ("happening", "anomalies", "expected"),
+    [
+        (Happening(lost=1), {"lost": 1, "local_lost": 1}, (True, True)),
+        (Happening(lost=1, loss_cause="unknown"), {"lost": 1, "phantom": 1}, (False, False)),
+        (Happening(lost=1, two_writers_s=1), {"lost": 1}, (False, False)),
+    ],
+)
+def test_an_rpo_accepts_nothing_but_missing_writes(happening, anomalies, expected):
+    shown = outcome(happening, checks={"lost_writes": {"anomalies": anomalies}})
+    assert (shown.is_plain_loss, shown.by_design, shown.lost_window_s) == (*expected, 2)
+
+
+@pytest.fixture
+def assessed(manager, monkeypatch):
+    """Return a function that makes an assessor whose runs all passed."""
+
+    def prepared(failure, *_):
+        if failure.drill.name == "impossible":
+            raise UnavailableError("this fault needs root")
+        return experiment(failure.drill.name)
+
+    def make(second="b", cluster=(), traits=(), **request):
+        manager(failures=[experiment().failure, experiment(second, **dict(traits)).failure])
+        asked = assessor.AssessmentRequest(
+            spec=replace(spec(), **dict(cluster)), seed=1, replay="", **request
+        )
+        made = assessor.Assessor(asked, print)
+        for one in made._cases:
+            one.first.outcomes.append(CLEAN)
+        return made
+
+    monkeypatch.setattr(assessor, "experiment_of", prepared)
+    monkeypatch.setattr(assessor, "check_spec", lambda _spec: None)
+    return make
+
+
+DECISIVE = LabDifference(file="patroni.yml", yours="pre_promote", lab="is not run")
+HARMLESS = replace(DECISIVE, decisive=False)
+NEEDS_RTO = {"second": "impossible", "traits": {"needs_rto": True}}
+
+
+@pytest.mark.parametrize(
+    ("options", "ended", "expected"),
+    [
+        ({}, "complete", "pass"),
+        ({}, "interrupted", "unknown"),
+        ({"second": "impossible"}, "complete", "unknown"),
+        ({"_skipped": ("b",)}, "complete", "unknown"),
+        (NEEDS_RTO, "complete", "pass"),
+        ({**NEEDS_RTO, "objectives": RecoveryObjectives(rto_s=10)}, "complete", "unknown"),
+        ({"cluster": {"differences": (HARMLESS,)}}, "complete", "pass"),
+        ({"cluster": {"differences": (HARMLESS, DECISIVE)}}, "complete", "unknown"),
+        ({"cluster": {"differences": (DECISIVE,), "accept_differences": True}}, "complete", "pass"),
+        ({"review": (replace(ERROR, severity="warning"),)}, "complete", "pass"),
+        ({"review": (replace(ERROR, severity="warning"), ERROR)}, "complete", "fail"),
+    ],
+)
+def test_passing_runs_are_not_enough(assessed, options, ended, expected):
+    assert assessed(**options)._assessment(ended).verdict == expected
+
+
+@pytest.mark.parametrize(
+    ("review", "verified"),
+    [((replace(ERROR, severity="warning"),), True), ((ERROR,), False), (None, False)],
+)
+def test_a_fix_that_leaves_an_error_in_the_files_is_not_verified(
+    assessed, manager, monkeypatch, review, verified
+):
+    manager(_review=(ERROR,))
+    made = assessed()
+    manager(_review=review)
+    remedy = TriedRemedy(settings=FIX, cost="", verified=True, result="")
+    monkeypatch.setattr(result, "recommendation_of", lambda _cases: remedy)
+    assert made._recommendation([case(CLEAN)]).verified is verified
