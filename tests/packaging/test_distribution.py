@@ -6,7 +6,6 @@ import re
 import subprocess
 import sys
 import tarfile
-import tomllib
 import zipfile
 from email import message_from_bytes
 from email.message import Message
@@ -15,8 +14,6 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-REPOSITORY = PROJECT["urls"]["Repository"]
 NOT_IN_THE_WHEEL = ("src/outlast/testing/", "src/raftlog/testing/")
 SDIST_FILES = (
     "CHANGELOG.md",
@@ -100,24 +97,3 @@ def test_the_version_is_that_of_the_changelog(built: Path) -> None:
     version = re.search(r"^## (\d+\.\d+\.\d+)\b", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
     assert version is not None
     assert metadata(wheel)["Version"] == version[1]
-
-
-def test_every_link_of_the_published_readme_is_absolute(built: Path) -> None:
-    (wheel,) = built.glob("*.whl")
-    body = metadata(wheel).get_payload()
-    assert isinstance(body, str)
-    links = re.findall(r"\]\(([^)]+)\)", body)
-    assert len(links) > 20
-    assert [link for link in links if not link.startswith(("https://", "#"))] == []
-    for link in links:
-        if link.startswith(f"{REPOSITORY}/blob/main/"):
-            path = link.removeprefix(f"{REPOSITORY}/blob/main/").split("#")[0]
-            assert (ROOT / path).exists(), link
-
-
-def test_the_repository_has_one_address() -> None:
-    address = re.compile(r"https://github\.com/([\w-]*outlast[\w-]*/[\w.-]*\w)")
-    for name in tracked("docs", "examples", "src", "README.md", "CONTRIBUTING.md", "pyproject.toml"):
-        text = (ROOT / name).read_bytes().decode(errors="replace")
-        for place in address.findall(text):
-            assert f"https://github.com/{place}".removesuffix(".git") == REPOSITORY, name

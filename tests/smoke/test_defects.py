@@ -62,8 +62,12 @@ def test_a_fault_whose_injection_does_nothing_makes_the_run_invalid(
 
     monkeypatch.setattr(type(fault("process_kill")), "act", do_nothing)
     (tmp_path / "kill.yaml").write_text(KILL)
-    done = outlast_in_process("drill", str(tmp_path / "kill.yaml"), "--json")
+    page, again = tmp_path / "drill.html", tmp_path / "report.html"
+    done = outlast_in_process("drill", str(tmp_path / "kill.yaml"), "--json", "--html", str(page))
     assert (done.code, done.json["verdict"]) == (2, "invalid"), done.out or done.err
     effects = next(check for check in done.json["checks"] if check["name"] == "fault_effects")
     assert "did not take effect" in effects["summary"]
     assert "still run" in done.json["faults"][0]["evidence"]
+    outlast_in_process("report", done.json["store"], "--html", str(again))
+    assert "did not take effect" in page.read_text()
+    assert page.read_text() == again.read_text()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import math
 from collections.abc import Mapping
-from typing import Annotated, Literal
+from typing import Annotated, Literal, get_args
 
 from pydantic import (
     BeforeValidator,
@@ -43,6 +43,7 @@ from outlast.config.target_lists import split_targets
 from outlast.config.timeouts import TimeoutsSetting
 from outlast.config.zones import zone_targets
 from outlast.errors import UnsuitableError
+from outlast.registry import Registry
 from outlast.units import parse_duration_s
 
 WATCHDOG_LEADER = "watchdog-leader"
@@ -169,6 +170,12 @@ def _workloads_document(workload: Mapping[str, WorkloadSpec]) -> dict[str, JsonV
     }
 
 
+def _action(value: object) -> object:
+    if isinstance(value, str) and value not in get_args(Action) and value in Registry[object]("faults"):
+        raise problem(f"{value} is a fault, not an action", hint=f"write 'fault: {value}'")
+    return value
+
+
 def _heal(value: object) -> str | float:
     if value in ("after_failover", "end", "never"):
         return str(value)
@@ -193,7 +200,7 @@ class TimelineEntry:
     at_s: DurationS = Field(validation_alias="at", serialization_alias="at")
     every_s: DurationS | None = Field(default=None, validation_alias="every", serialization_alias="every")
     fault: Identifier | None = None
-    action: Action | None = None
+    action: Annotated[Action | None, BeforeValidator(_action)] = None
     on: TargetName | None = None
     heal: Annotated[Literal["after_failover", "end", "never"] | float, PlainValidator(_heal)] = "end"
     params: Mapping[str, JsonValue] = Field(default_factory=dict)

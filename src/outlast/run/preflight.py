@@ -11,6 +11,7 @@ from dataclasses import replace
 from outlast.clusters import lifecycle
 from outlast.clusters.unstarted import unstarted
 from outlast.config import ClusterSpec, check_targets
+from outlast.errors import ConfigError
 from outlast.faults.base import Mechanism
 from outlast.faults.registry import fault
 from outlast.run.load import CLIENT_HOST
@@ -26,6 +27,9 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     for what is wrong on any cluster. is_up: the lab is running already, so ``prepare_drill`` will ask it the rest.
     """
     check_targets(planned.drill, spec)
+    if not planned.drill.workload:
+        hint = "add 'workload: append' to the file, or pass your own program after --"
+        raise ConfigError("a drill needs a workload", file=f"drill {planned.drill.name}", hint=hint)
     check_workloads(planned.drill, spec)
     if is_up:
         return

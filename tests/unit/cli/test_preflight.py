@@ -46,6 +46,8 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} replica", "", "d.yaml:2: timeline.0.on: unknown target 'replica'"),
         (f"{KILL} [primary, replica]", "", "timeline.0.on: unknown target 'replica'"),
         (f"{KILL} [primary, primary]", "", "primary is listed twice"),
+        ("action: host_power_off, on: primary", "", "write 'fault: host_power_off'"),
+        (f"{KILL} primary", "# no workload", "a drill needs a workload"),
         (f"{KILL} []", "", "the target is empty"),
         (f"{KILL} [one-standby, one-standby]", "cluster: {nodes: 2}", "too few hosts"),
         (f"{KILL} monitor", "", "d.yaml:2: timeline.0.on: this patroni cluster has no monitor"),
@@ -211,3 +213,22 @@ def test_a_campaign_whose_cells_are_all_refused_is_refused() -> None:
 def test_any_member_of_a_raft_group_may_be_its_first_leader() -> None:
     file = write("action: switchover, params: {to: etcd-node-1}", "cluster: etcd\nworkload: kv")
     assert outlast_in_process("validate", file).code == 0
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("d.yaml --html .", "is a directory"),
+        ("d.yaml --html missing/run.html", "does not exist"),
+        ("d.yaml --html d.yaml", "would be overwritten"),
+        ("d.yaml --html out --junit out", "would be overwritten"),
+        ("d.yaml --html run.html --dry-run", "cannot be used with"),
+        ("alerts --html run.html", "cannot be used with"),
+        ("spec.pgaf --html run.html", "cannot apply these options"),
+    ],
+)
+def test_an_html_report_that_cannot_be_written_is_refused(arguments: str, message: str) -> None:
+    write(f"{KILL} primary")
+    done = outlast_in_process("drill", *arguments.split())
+    assert done.code == USAGE
+    assert message in " ".join(done.err.split())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
 import click
@@ -28,7 +27,7 @@ from outlast.cli.options import (
     profile_option,
     seed_option,
 )
-from outlast.cli.output import asynchronous, print_json, warn
+from outlast.cli.output import _check_outputs, asynchronous, print_json, warn
 from outlast.cli.results.assessments import show_assessment
 from outlast.clock import now_ns
 from outlast.config.importers.registry import IMPORTERS
@@ -43,7 +42,6 @@ from outlast.hosts.state import new_run_folder
 from outlast.plugins._stack.assessed import assumptions, read_assessed, review_of
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.assessment._review import print_review
-from outlast.report.html.write import check_page_file
 
 _ONLY_FOR_LABS: Final = ("rto", "rpo", "budget", "jobs", "executor", "seed", "builds", "accept_differences")
 _NOT_FOR_A_REVIEW: Final = (
@@ -162,7 +160,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
             hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni",
         )
     objectives = read_objectives(options.rto, options.rpo)
-    _check_outputs(sources, options)
+    _check_outputs(sources, options.html_file, options.junit_file)
     review = review_of(sources)
     if options.review_only:
         return _show_review(review, sources, options)
@@ -239,21 +237,6 @@ def _show_review(
     else:
         print_review(OUT, review)
     return int(any(one.severity == "error" for one in review))
-
-
-def _check_outputs(sources: tuple[str, ...], options: AssessOptions) -> None:
-    """Raise ConfigError for a report that cannot be written, or that would overwrite an input or the other report."""
-    if options.html_file is not None:
-        check_page_file(Path(options.html_file))
-    taken = {Path(source).resolve() for source in sources if "\0" not in source}
-    for option, file in (("--html", options.html_file), ("--junit", options.junit_file)):
-        if file is None:
-            continue
-        if (path := Path(file).resolve()) in taken:
-            raise ConfigError(
-                f"{file} is already used as an input or output, and would be overwritten", key=option
-            )
-        taken.add(path)
 
 
 def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:

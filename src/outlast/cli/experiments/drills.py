@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -11,12 +12,13 @@ import click
 
 from outlast.checkers.base import worst
 from outlast.cli._differences import accept_option
-from outlast.cli.console import OUT, Reporter
+from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.experiments._own_program import DrillCommand, given_program, program_overrides
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
 from outlast.cli.options import (
+    OutputFile,
     RunOptions,
     as_it_is,
     bin_option,
@@ -36,7 +38,7 @@ from outlast.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.cli.output import EXIT_CODES, _check_outputs, asynchronous, print_json, say, write_file
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
 from outlast.config.document import Document
@@ -45,6 +47,7 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
 from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
+from outlast.history.store import load_run
 from outlast.hosts.code_folders import _PROGRAM_PATHS
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.report.junit import junit
@@ -74,6 +77,7 @@ class DrillOptions(RunOptions):
     dry_run: bool = False
     tap: bool = False
     setup: tuple[str, ...] = ()
+    html_file: str | None = None
 
     @property
     def is_for_people(self) -> bool:
@@ -124,6 +128,9 @@ def _receive_files(_context: click.Context, _option: click.Parameter, file: str 
     seed_option(),
     duration_option,
     fast_forward_option,
+    click.option(
+        "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to this HTML file."
+    ),
     junit_option,
     keep_option,
     lab_option,
@@ -158,6 +165,10 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     as_it_is(options.lab, options.system is not None, for_cluster)
     if options.tap and (options.as_json or options.dry_run or ALERTS in names):
         raise ConfigError(f"cannot be used with --json, --dry-run or the {ALERTS} drill", key="--tap")
+    if options.html_file is not None and (options.dry_run or ALERTS in names):
+        raise ConfigError(f"cannot be used with --dry-run or the {ALERTS} drill", key="--html")
+    inputs = [name for name in (*names, options.system or "") if os.path.lexists(name)]
+    _check_outputs(inputs, options.html_file, options.junit_file)
     program = given_program()
     if (program or options.setup) and any(name == ALERTS or format_of(name) for name in names):
         raise ConfigError(f"the {ALERTS} drill and test specifications cannot run your program")
@@ -177,7 +188,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     planned = [
         plan(name, options, [*program_overrides(name, program, options.setup), *overrides]) for name in names
     ]
-    reports = []
+    reports, stores = [], []
     for name, (ready, spec) in zip(names, planned, strict=True):
         replay = ["outlast", "drill", name, *given(("--duration", options.duration)), *options.words()]
         if program:
@@ -185,10 +196,16 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
         with Reporter(f"drill {ready.drill.name}") as progress:
             result = await _run(ready, spec, options.request(replay, progress, overrides), progress)
         reports.append(result.report())
+        stores.append(result.folder)
         if options.is_for_people:
             if len(reports) > 1:
                 say("")
             show_run(reports[-1])
+    if options.html_file is not None:
+        from outlast.report.html import write_page
+
+        write_page(Path(options.html_file), [(load_run(store), store) for store in stores])
+        ERR.print(f"written: {options.html_file}", markup=False)
     return _conclude(reports, options)
 
 

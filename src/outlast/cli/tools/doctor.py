@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
@@ -13,7 +14,7 @@ from outlast.cli.options import json_option
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.clusters import lookup
 from outlast.clusters.cluster_checks import examine
-from outlast.clusters.diagnosis import CheckState, is_well
+from outlast.clusters.diagnosis import CheckState, Diagnosis, is_well
 from outlast.clusters.machine_checks import examine_machine
 from outlast.report.literal import literal_text
 
@@ -47,9 +48,23 @@ async def doctor(lab: str | None, as_json: bool) -> int:
             )
             if diagnosis.remedy:
                 OUT.print(literal_text(f"        → {diagnosis.remedy}"))
+        OUT.print(literal_text(f"\n{_conclusion(diagnoses, lab)}", "bold"))
     if any(diagnosis.state is CheckState.BAD for diagnosis in diagnoses):
         return EXIT_CODES[Verdict.FAIL]
     return EXIT_CODES[Verdict.PASS if is_well(diagnoses) else Verdict.UNKNOWN]
+
+
+def _conclusion(diagnoses: Sequence[Diagnosis], lab: str | None) -> str:
+    subject = "This machine" if lab is None else f"Lab {lab}"
+    well = "is ready to run drills" if lab is None else "has no problems"
+    for state, text in (
+        (CheckState.BAD, "has problems. Fix these first"),
+        (CheckState.UNSEEN, "could not be fully checked. Not checked"),
+        (CheckState.MISSING, f"{well}. Optional parts that are missing"),
+    ):
+        if names := dict.fromkeys(one.check for one in diagnoses if one.state is state):
+            return f"{subject} {text}: {', '.join(names)}."
+    return f"{subject} {well}."
 
 
 COMMANDS: Final = (doctor,)
