@@ -28,19 +28,22 @@ nav:
       - tutorial/your-application.md
       - tutorial/your-cluster.md
       - tutorial/your-ci.md
-  - Guides:
+  - Your files:
       - guides/assess.md
       - guides/review.md
-      - guides/write-a-drill.md
-      - guides/test-your-application.md
-      - guides/pytest.md
-      - guides/driver-settings.md
-      - guides/existing-cluster.md
-      - guides/kubernetes.md
       - guides/your-files.md
       - guides/loose-files.md
       - guides/collect.md
       - guides/import-and-export.md
+  - Your application:
+      - guides/test-your-application.md
+      - guides/pytest.md
+      - guides/driver-settings.md
+  - Your running cluster:
+      - guides/existing-cluster.md
+      - guides/kubernetes.md
+  - More guides:
+      - guides/write-a-drill.md
       - guides/failure-rates.md
       - guides/soak.md
       - guides/monitoring.md
