@@ -1,4 +1,4 @@
-# Each drill passes as written and fails when one setting is changed. See docs/guides/scenarios.md.
+# Each drill passes as written and fails when one setting is changed. See docs/concepts/track-record.md.
 title: Common production incidents, each tested with and without the setting that prevents it
 cases:
   - name: archive-hangs-control
