@@ -251,7 +251,9 @@ def test_a_fault_proves_its_effect_and_the_cluster_recovers(standby, words):
     ],
 )
 def test_what_cannot_work_is_refused_without_a_lab(tmp_path, step, refusal):
-    (drill := tmp_path / "drill.yaml").write_text(f"duration: 9s\ntimeline: [{{at: 1s, {step}}}]\n")
+    (drill := tmp_path / "drill.yaml").write_text(
+        f"workload: append\nduration: 9s\ntimeline: [{{at: 1s, {step}}}]\n"
+    )
     done = outlast_in_process("validate", str(drill), "--system", write(tmp_path / "prod", FILES))
     assert done.code and refusal in done.err, done
 
