@@ -52,7 +52,7 @@ class Transaction(NamedTuple):
     survived: bool
 
 
-class _Seen(NamedTuple):
+class _Sighting(NamedTuple):
     """What the samples show of a commit.
 
     Attributes:
@@ -101,7 +101,7 @@ class TermCommits:
         self._received = list(accumulate((max(one.received, default=0) for one in samples), max))
         self._last_of = {one.connection: one for one in samples}
         self._recorded_ns: dict[int, int] = {}
-        self._seen: list[_Seen] = []
+        self._seen: list[_Sighting] = []
         for commit in Decoder(term.wal.page).commits(term.wal.start, term.wal.end):
             for xid in commit.xids:
                 self._recorded_ns.setdefault(xid, commit.clock_ns)
@@ -168,7 +168,7 @@ class TermCommits:
                 count += sum(self._recorded_ns.get(xid, NEVER) > last.clock_ns for xid in xids)
         return count
 
-    def _observe(self, commit: Commit, written: Written) -> _Seen:
+    def _observe(self, commit: Commit, written: Written) -> _Sighting:
         samples, xid = self._samples, commit.xids[0]
         index = max(0, bisect_left(self._flushed, commit.lsn) - 1)
         has_waited, earliest_ns = False, 0
@@ -187,14 +187,14 @@ class TermCommits:
         # The samples bound the time, because a fault may have moved the server's clock.
         began_ns = min(seen_ns, commit.clock_ns - sample.clock_ns + sample.at_ns)
         ended_ns = max(began_ns, earliest_ns) + 1
-        return _Seen(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
+        return _Sighting(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
 
-    def _is_unconfirmed(self, seen: _Seen) -> bool:
+    def _is_unconfirmed(self, seen: _Sighting) -> bool:
         """Return whether a visible commit needed a standby, and none had it."""
         around = self._samples[max(0, seen.sample - 1) : seen.sample + 2]
         return all(one.is_sync for one in around) and seen.commit.lsn > self._received[seen.sample]
 
-    def _ack_of_discarded(self, seen: _Seen) -> Ack:
+    def _ack_of_discarded(self, seen: _Sighting) -> Ack:
         sample = self._samples[seen.sample]
         if sample.is_sync and (seen.has_waited or self._always_waits):
             if not seen.is_visible:
@@ -206,7 +206,7 @@ class TermCommits:
         is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
         return Ack.YES if is_certain else Ack.UNCERTAIN
 
-    def _could_reply(self, seen: _Seen, sample: PrimarySample) -> bool:
+    def _could_reply(self, seen: _Sighting, sample: PrimarySample) -> bool:
         """Return whether the server and the program's connections outlasted a commit."""
         replied_ns = seen.seen_ns + _REPLY_NS
         if any(

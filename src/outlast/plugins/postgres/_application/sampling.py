@@ -112,7 +112,7 @@ class Term:
 
 
 @dataclass
-class _Server:
+class _SampledServer:
     pending: deque[PrimarySample] = field(default_factory=deque)
     commit_settings: set[str] = field(default_factory=set)
     connections: int = 0
@@ -130,7 +130,7 @@ class PrimarySampler:
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
         self._folder = folder
-        self._servers = {node.name: _Server() for node in cluster.spec.nodes}
+        self._servers = {node.name: _SampledServer() for node in cluster.spec.nodes}
         self._calm_ns = 0
         self.directories: dict[str, WalDirectory] = {}
         self.terms: list[Term] = []
