@@ -1,17 +1,18 @@
-# Runs .ci/run for every change. The release workflow calls this one before it publishes.
+# Runs .ci/run for every change, and all tests every night and before a release.
 name: test
 on:
   push:
     branches: [main]
   pull_request:
   workflow_call:
+  schedule: [{cron: "17 2 * * *"}]
 
 permissions: {contents: read}
 
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     # The tests install Debian 12 packages as root. They create namespaces and start their own Docker daemon.
     container:
       image: python:3.11-bookworm
@@ -23,4 +24,4 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Let an ordinary user create namespaces
         run: sysctl -q -e -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: .ci/run ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'all' || '' }}

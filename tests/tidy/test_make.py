@@ -18,8 +18,8 @@ NEW = ("tests/a_new_directory", "tests/test_a_new_file.py")
 PLACES = {
     *NEW,
     *(f"tests/{path.relative_to(ROOT / 'tests').parts[0]}" for path in (ROOT / "tests").rglob("test_*.py")),
-} - {"tests/kubernetes"}
-SESSIONS = {"test": 3, "test-all": 5}
+} - {"tests/kubernetes", "tests/release"}
+SESSIONS = {"test": 3, "test-ci": 5, "test-all": 7}
 
 
 def make(folder: Path, *targets: str, session: int = 0, does: str = ":") -> tuple[int, list[list[str]]]:
@@ -41,14 +41,21 @@ def make(folder: Path, *targets: str, session: int = 0, does: str = ":") -> tupl
 def selects(call: list[str], place: str, *, slow: bool, alone: bool) -> bool:
     """Return whether a call of pytest runs a test with these markers. A marker expression is valid Python."""
     expression = call[call.index("-m") + 1] if "-m" in call else "True"
-    return place in call and bool(eval(expression, {"slow": slow, "alone": alone}))
+    paths = [place, *map(str, Path(place).parents)]
+    is_named = any(path in call for path in paths) and not any(f"--ignore={path}" in call for path in paths)
+    return is_named and bool(eval(expression, {"slow": slow, "alone": alone}))
 
 
 @pytest.mark.parametrize("alone", [False, True])
-def test_ci_runs_every_test_that_is_not_slow_exactly_once(alone: bool, tmp_path: Path) -> None:
+def test_test_all_runs_every_test_that_is_not_slow_exactly_once(alone: bool, tmp_path: Path) -> None:
     code, calls = make(tmp_path, "test", "test-all")
     assert code == 0
-    for place in PLACES - {"tests/proof"}:
+    files = {
+        str(path.relative_to(ROOT))
+        for place in PLACES - {"tests/proof"}
+        for path in (ROOT / place).rglob("test_*.py")
+    }
+    for place in {*files, *NEW}:
         assert sum(selects(call, place, slow=False, alone=alone) for call in calls) == 1, place
         assert not any(selects(call, place, slow=True, alone=alone) for call in calls), place
 
@@ -66,7 +73,8 @@ def test_proof_runs_every_slow_test(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("target", "session"), [("test", 1), ("test", 2), ("test", 3), ("test-all", 4), ("test-all", 5)]
+    ("target", "session"),
+    [("test", 1), ("test", 2), ("test", 3), ("test-ci", 4), ("test-ci", 5), ("test-all", 6), ("test-all", 7)],
 )
 @pytest.mark.parametrize("does", [f"kill -{signal.SIGKILL.value} $$", "exit 1", "exit 5"])
 def test_a_session_that_is_killed_or_fails_fails_the_run_and_is_not_tried_again(
