@@ -56,7 +56,12 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
     outage = _check("outage", run.outage_s <= limit_s, run.outage_s, limit_s, evidence=(gap,))
     if run.busy and outage.verdict is Verdict.FAIL:
         outage = CheckResult(
-            "outage", Verdict.INVALID, "this machine was too busy", run.outage_s, evidence=(gap,)
+            "outage",
+            Verdict.INVALID,
+            "this machine was too busy",
+            run.outage_s,
+            evidence=(gap,),
+            obstacle="overload",
         )
     checks = [
         CheckResult(

@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Protocol
+from typing import Literal, Protocol
 
 from outlast.checkers.causes.cause import Cause
 from outlast.history.history import JSON, History
@@ -24,6 +24,8 @@ class Verdict(StrEnum):
     INVALID = "invalid"
     """The experiment proves nothing: a fault did not bite, or nothing was acknowledged."""
 
+
+_Obstacle = Literal["overload", "no-final-read"]
 
 _WORST_FIRST = (Verdict.FAIL, Verdict.INVALID, Verdict.UNKNOWN, Verdict.PASS)
 
@@ -58,6 +60,7 @@ class Finding:
     cause: why it does not pass; added after the check, for runs of a cluster. judged: False for a figure that was
     measured and deliberately held to no limit; its verdict is then ``pass``. omitted: how many further cases were
     left out of the evidence; None if each piece of evidence is one of the anomalies, so that their counts show it.
+    obstacle: what hindered the check, if that was an overloaded machine or the lack of a final read.
     """
 
     name: str
@@ -73,6 +76,7 @@ class Finding:
     cause: Cause | None = None
     judged: bool = True
     omitted: int | None = None
+    obstacle: _Obstacle | None = None
 
     @property
     def margin(self) -> float | None:

@@ -36,7 +36,6 @@ ANSWERED_NS: Final = NS_PER_S // 4
 HUNG_NS: Final = 2 * NS_PER_S
 """An op that takes longer while others are answered waits for the database, not for a core."""
 TOO_BUSY: Final = "this machine was too busy"
-"""How every reason begins, by which whoever repeats runs knows it."""
 
 _STARVING: Final = "cpu_starve"
 """The fault that takes processor time on purpose: what it makes others wait is the experiment."""
@@ -127,7 +126,9 @@ def excused(
         unsent = 0.0 if history is None else unsent_share(history)
         if why := unexplained(finding, overload, history, unsent, model_s):
             return replace(finding, summary=f"{finding.summary}; overload does not explain this: {why}")
-    return replace(finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}")
+    return replace(
+        finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}", obstacle="overload"
+    )
 
 
 def unsent_share(history: History) -> float:
@@ -209,5 +210,5 @@ class AsPlanned:
             )
         if wrong:
             said = "; ".join([reason or TOO_BUSY, *wrong])
-            return Finding(self.name, Verdict.INVALID, said, evidence=(Evidence(said),))
+            return Finding(self.name, Verdict.INVALID, said, evidence=(Evidence(said),), obstacle="overload")
         return Finding(self.name, Verdict.PASS, "faults and operations started on schedule")

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
-from typing import Final
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, Self
 
-from outlast.checkers.base import Evidence, Finding, Verdict, omitted_cases
+from outlast.checkers.base import Evidence, Finding, Verdict, _Obstacle, omitted_cases
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
-from outlast.history.documents import Documented, document_of
+from outlast.history.documents import Documented, document_of, value_of
 from outlast.history.history import JSON
 
 NOT_JUDGED: Final = "not checked"
@@ -32,6 +32,7 @@ class CheckResult(Documented):
     cause: Cause | None = None
     judged: bool = True
     omitted: int | None = None
+    obstacle: _Obstacle | None = None
 
     def remainder(self, shown: int) -> int:
         """Return how many cases follow the first few pieces of evidence, including those that were never stored."""
@@ -76,14 +77,26 @@ class CheckResult(Documented):
             finding.cause,
             finding.judged,
             omitted_cases(finding.omitted, finding.anomalies, finding.evidence),
+            finding.obstacle,
         )
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any]) -> Self:
+        """Return a stored result. Earlier releases recorded the obstacle only in the summary, in these words."""
+        result = value_of(cls, document)
+        summary = "" if "obstacle" in document else str(result.summary)
+        if result.verdict is Verdict.INVALID and "this machine was too busy" in summary:
+            return replace(result, obstacle="overload")
+        if summary in ("the data could not be read back after the run", "there is no final read to judge by"):
+            return replace(result, obstacle="no-final-read")
+        return result
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is stored and printed."""
         return document_of(
             self,
             "name verdict summary value limit margin anomalies evidence elapsed_s consistency explained "
-            "cause judged omitted",
+            "cause judged omitted obstacle",
         )
 
 

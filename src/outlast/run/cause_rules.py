@@ -128,6 +128,7 @@ def explained_again(
         result.limit,
         result.anomalies,
         result.evidence,
+        obstacle=result.obstacle,
     )
     cause = diagnostician_for(document).explained(finding, history).cause
     return {**stored, "cause": cause.to_document() if cause else None}

@@ -35,7 +35,7 @@ from outlast.systems.http import fetch
 PLAIN: tuple[tuple[str, ...], ...] = ((),)
 LOST = CheckResult("lost_writes", Verdict.FAIL, "3 of 9 are lost", 3, anomalies={"lost": 3},
                    evidence=(Evidence("one", details={"cause": "async"}),))  # fmt: skip
-LATE = CheckResult("outage", Verdict.INVALID, f"{TOO_BUSY}: 40 s", 40)
+LATE = CheckResult("outage", Verdict.INVALID, f"{TOO_BUSY}: 40 s", 40, obstacle="overload")
 
 
 def report(*checks: CheckResult) -> dict[str, Any]:

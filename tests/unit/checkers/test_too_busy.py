@@ -44,7 +44,7 @@ def test_an_outage_over_its_limit_on_a_busy_machine_is_invalid_with_the_figures(
     assert judged(found, None).verdict is Verdict.FAIL
     assert judged(found, QUIET).verdict is Verdict.FAIL
     late = judged(found, BUSY)
-    assert late.verdict is Verdict.INVALID
+    assert (late.verdict, late.obstacle) == (Verdict.INVALID, "overload")
     assert late.summary.startswith(
         "this machine was too busy (CPU pressure 90%, limit 50%): 6.0 s of downtime"
     )

@@ -38,6 +38,21 @@ def test_keys_are_written_in_the_order_asked_for():
     assert (document["label"], document["name"]) == ("fail", "other")
 
 
+@pytest.mark.parametrize(
+    ("verdict", "summary", "obstacle"),
+    [
+        ("invalid", "this machine was too busy (CPU pressure 90%): 6 s", "overload"),
+        ("unknown", "the data could not be read back after the run", "no-final-read"),
+        ("unknown", "there is no final read to judge by", "no-final-read"),
+        ("invalid", "the fault had no effect", None),
+    ],
+)
+def test_only_a_check_of_an_earlier_release_gets_its_obstacle_from_its_summary(verdict, summary, obstacle):
+    stored = {"name": "c", "verdict": verdict, "summary": summary}
+    assert CheckResult.from_document(stored).obstacle == obstacle
+    assert CheckResult.from_document(stored | {"obstacle": None}).obstacle is None
+
+
 def test_a_field_that_was_not_stored_has_its_default():
     stored = {"name": "c", "verdict": "pass", "summary": ""}
     assert CheckResult.from_document(stored) == CheckResult("c", Verdict.PASS, "")

@@ -18,7 +18,7 @@ from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause, QuotedLine
 from outlast.checkers.causes.rules import CauseRule, LinePattern
 from outlast.checkers.causes.symptoms import Symptom, symptoms_of
 from outlast.checkers.definition import Slowed, definition_of
-from outlast.checkers.durability.writes import no_final_read, seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history._programs import PROGRAM_CAUSES
 from outlast.history.history import History, Said
 from outlast.history.op import NEVER
@@ -45,8 +45,6 @@ _NO_FINAL_READ: Final = Cause(
     "no-final-read",
     "The cluster could not be read after the run, so this check has no final data to compare.",
 )
-_NO_FINAL_READ_SUMMARIES: Final = (no_final_read("").summary, "there is no final read to judge by")
-"""The second is in runs that were stored by release 0.5 or earlier."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +87,10 @@ class Diagnostician:
             return _OVERLOAD
         if finding.name == "fault_effects" and finding.verdict is not Verdict.FAIL:
             return _FAULT_NOT_PROVED
-        if history.final is None and finding.summary in _NO_FINAL_READ_SUMMARIES:
+        if history.final is None and (finding.verdict, finding.obstacle) == (
+            Verdict.UNKNOWN,
+            "no-final-read",
+        ):
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)
         logged = [*history.said, *_fault_lines(history)]

@@ -71,7 +71,8 @@ def nothing_acknowledged(name: str, limit: JSON = None) -> Finding:
 
 def no_final_read(name: str, limit: JSON = None) -> Finding:
     """Return the finding on a history without the final read that would tell which writes survived."""
-    return Finding(name, Verdict.UNKNOWN, "the data could not be read back after the run", limit=limit)
+    summary = "the data could not be read back after the run"
+    return Finding(name, Verdict.UNKNOWN, summary, limit=limit, obstacle="no-final-read")
 
 
 def seconds_in(history: History, at_ns: int) -> float:

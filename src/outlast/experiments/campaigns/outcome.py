@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.checkers.too_busy import TOO_BUSY
 from outlast.history.campaigns import CampaignRun
 from outlast.report._connections import downtime_s
+from outlast.report.findings import CheckResult
 from outlast.report.suite_report import SKIPPED
 
 REFUSED: Final = 64
@@ -43,8 +43,8 @@ class RunEnd:
             message = self.document["error"]["message"]
             return "" if self.code == REFUSED else f"the run ended without a verdict: {message}"
         checks = self.document["checks"] if self.document["verdict"] == "invalid" else ()
-        said = [check["summary"] for check in checks if check["verdict"] == "invalid"]
-        return next((summary for summary in said if TOO_BUSY in summary), "")
+        results = (CheckResult.from_document(check) for check in checks if check["verdict"] == "invalid")
+        return next((result.summary for result in results if result.obstacle == "overload"), "")
 
 
 def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> CampaignRun:

@@ -8,7 +8,6 @@ from typing import Final
 
 from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Finding, Verdict, worst
-from outlast.checkers.too_busy import TOO_BUSY
 from outlast.config import ClusterSpec
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
@@ -56,7 +55,7 @@ def _spoils_experiment(check: CheckResult) -> bool:
     return (
         check.name in ("fault_effects", "experiment", DIFFERENCES_CHECK)
         and check.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
-        and not check.summary.startswith(TOO_BUSY)
+        and check.obstacle != "overload"
     )
 
 
@@ -113,8 +112,9 @@ def _told(run: RunReport, expected: Expected) -> MemberReport:
 def _not_found(run: RunReport | CodeCheckReport, summary: str, value: JSON = None) -> Finding:
     """Return the finding that a weakness did not show: a failure, unless the machine was too busy for it to show."""
     busy = run.lateness["too_busy"] if run.lateness is not None else None
-    verdict = Verdict.INVALID if busy else Verdict.FAIL
-    return Finding("expected_finding", verdict, f"{busy}: {summary}" if busy else summary, value=value)
+    if busy:
+        return Finding("expected_finding", Verdict.INVALID, f"{busy}: {summary}", value, obstacle="overload")
+    return Finding("expected_finding", Verdict.FAIL, summary, value)
 
 
 def _judged_by(

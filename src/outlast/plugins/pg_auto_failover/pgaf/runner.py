@@ -86,7 +86,9 @@ class PgafRun:
                     )
                 # Specifications race their own sleeps and reads against the cluster, so lateness can fail any step.
                 if busy := too_busy(watch.lateness(), (), began, now_ns()):
-                    finding = Finding(name, Verdict.INVALID, f"{busy}: {finding.summary}")
+                    finding = Finding(
+                        name, Verdict.INVALID, f"{busy}: {finding.summary}", obstacle="overload"
+                    )
             findings.append(replace(finding, name=name, elapsed_s=round(seconds_between(began, now_ns()), 3)))
             if finding.verdict is not Verdict.PASS:
                 break
