@@ -33,6 +33,7 @@ class SystemTraits:
         virtual_address: Takes a ``ClusterSpec`` and returns the address that moves between its members, or None.
         runs_user_files: Whether its programs read the user's own files. Those decide the settings and the addresses,
             and a host may be both a node and a member of the DCS.
+        notable_log_phrases: Runs keep the log lines that contain one of these, besides warnings and errors.
     """
 
     title: str = ""
@@ -48,6 +49,7 @@ class SystemTraits:
     adapts_sync: bool = False
     virtual_address: Callable[[Any], str | None] | None = None
     runs_user_files: bool = False
+    notable_log_phrases: tuple[str, ...] = ()
 
 
 TRAITS: Final[Registry[SystemTraits]] = Registry("traits", SystemTraits)

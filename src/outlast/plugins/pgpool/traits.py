@@ -22,4 +22,5 @@ TRAITS: Final = replace(
     routes=("pgpool",),
     builds=("postgres", "pgpool"),
     virtual_address=_virtual_address,
+    notable_log_phrases=("waiting for finding a primary",),
 )
