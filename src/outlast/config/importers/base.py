@@ -67,13 +67,16 @@ class At:
 class ImportNote:
     """What became of one line of a person's file, and why. No password is ever in its words.
 
-    A line that is changed or left out is a decisive difference, unless its note is ``harmless``.
+    A line that is changed or left out is a decisive difference, unless its note is ``harmless``. ``key`` is the key of
+    the cluster file that the line states, or ``("nodes", NAME)`` for a node. ``item`` is its entry if that is a list.
     """
 
     at: At
     action: Action
     words: str
     harmless: bool = False
+    key: tuple[str | int, ...] = ()
+    item: str = ""
 
 
 @dataclass(frozen=True, slots=True)

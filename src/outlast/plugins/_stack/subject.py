@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from outlast.config._imported import require_own_manager
 from outlast.config.cluster import ClusterSpec
 from outlast.config.formats.base import Path
-from outlast.config.importers.base import Action, At, Source
+from outlast.config.importers.base import At, Source
 from outlast.config.importers.importer import Importer
 from outlast.config.importers.registry import IMPORTERS
 from outlast.config.loader import PRESETS, load_cluster
@@ -174,7 +174,6 @@ def _origins(imported: Imported) -> dict[Path, list[At]]:
     """Return the lines that state each key. Those that describe a node are under ``nodes``."""
     origins: dict[Path, list[At]] = {}
     for note in imported.notes:
-        key = "nodes" if note.words.startswith("the node ") else note.words.partition(": ")[0]
-        if note.action is not Action.LEFT_OUT and " " not in key:
-            origins.setdefault(tuple(key.split(".")), []).append(note.at)
+        if note.key:
+            origins.setdefault(("nodes",) if note.key[:-1] == ("nodes",) else note.key, []).append(note.at)
     return origins

@@ -76,7 +76,11 @@ class PgAutoFailoverContainers:
             elif priority:
                 for node in nodes:
                     node.priority = int(priority)
-                    draft.accept(priority.at, f"nodes.{node.name}.priority: {priority}")
+                    draft.accept(
+                        priority.at,
+                        f"nodes.{node.name}.priority: {priority}",
+                        key=("nodes", node.name, "priority"),
+                    )
         _take_sync(cluster, draft)
         parameters = server_parameters(cluster.primary, draft)
         parameters.pop("synchronous_standby_names", None)  # the monitor sets it

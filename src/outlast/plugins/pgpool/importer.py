@@ -208,7 +208,9 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
     for place, (number, server) in enumerate(servers.items()):
         node, parts = nodes[server], backends[number]
         draft.expect_unique(server.at, f"the backend {node.name} in {server.at.file}")
-        draft.accept(server.at, f"the node {node.name} (Pgpool-II backend {number})")
+        draft.accept(
+            server.at, f"the node {node.name} (Pgpool-II backend {number})", key=("nodes", node.name)
+        )
         for part, line in parts.items():
             if part == "port":
                 action = Action.TAKEN if line.value == "5432" else Action.CHANGED

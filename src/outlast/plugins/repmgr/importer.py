@@ -59,6 +59,8 @@ _SWITCHES: Final = {
     **dict.fromkeys(("off", "false", "no", "0"), False),
 }
 _DEFAULT: Final = "repmgr's default"
+_MANUAL: Final = "failover is manual, so no standby is promoted automatically"
+_MANUAL_BY_DEFAULT: Final = f"failover is manual ({_DEFAULT}), so no standby is promoted automatically"
 _FAILOVER: Final = ("repmgr", "failover")
 
 
@@ -170,7 +172,7 @@ def _number(line: Assignment, least: int) -> int:
 def _take_node(draft: Draft, node: DraftNode, lines: Mapping[str, Assignment]) -> None:
     for name in ("node_id", "node_name", "conninfo"):
         if name in lines:
-            draft.accept(lines[name].at, f"the node {node.name}")
+            draft.accept(lines[name].at, f"the node {node.name}", key=("nodes", node.name))
     if line := lines.get("priority"):
         node.priority = _number(line, 0)
         draft.accept(line.at, f"used as the priority of {node.name}")
@@ -193,7 +195,7 @@ def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: A
         if before == "manual":
             never = [other for other in draft.nodes if other is not node and other.priority is not None]
             draft.warnings[:] = [
-                one for one in draft.warnings if not one.text.startswith("failover is manual")
+                one for one in draft.warnings if one.text not in (_MANUAL, _MANUAL_BY_DEFAULT)
             ]
         draft.take(at, _FAILOVER, mode, precedence=Precedence.FILE + 1)
     elif before == "automatic":
@@ -203,11 +205,7 @@ def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: A
             draft.take(at, _FAILOVER, mode)
         draft.default(_FAILOVER, mode, _DEFAULT)
         if before is None:
-            draft.warn(
-                at,
-                f"failover is manual{'' if line else f' ({_DEFAULT})'}, so no standby is promoted automatically",
-                harmless=True,
-            )
+            draft.warn(at, _MANUAL if line else _MANUAL_BY_DEFAULT, harmless=True)
     for other in never:
         other.priority = 0
         draft.warn(

@@ -120,15 +120,15 @@ def take_node_variable(
     if key in ("PATRONI_SCOPE", "SCOPE") and value:
         draft.take(at, ("name",), cluster_name(value))
     elif key in ("PATRONI_NAME", "REPMGR_NODE_NAME"):
-        draft.accept(at, f"the node {node.name}")
+        draft.accept(at, f"the node {node.name}", key=("nodes", node.name))
     elif key in _ETCD_HOSTS and value:
         for host in words_of(value):
             name, port = host_and_port(host, 2379)
             draft.dcs.setdefault(f"{name}:{port}", at)
-        draft.accept(at, f"dcs: {len(draft.dcs)} members of etcd")
+        draft.accept(at, f"dcs: {len(draft.dcs)} members of etcd", key=("dcs",))
     elif key == "PATRONI_POSTGRESQL_CONNECT_ADDRESS":
         node.hosts.add(host_and_port(value, 5432)[0])
-        draft.accept(at, f"the node {node.name}")
+        draft.accept(at, f"the node {node.name}", key=("nodes", node.name))
     elif key in _DATABASES:
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}", value) and value != "postgres":
             draft.take(at, ("database",), value)

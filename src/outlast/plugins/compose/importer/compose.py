@@ -173,7 +173,7 @@ def _add_nodes(member: Classified, draft: Draft) -> list[DraftNode]:
             else draft.node(f"{name}-{copy}", "", 5432, container.at)
         )
         node.hosts |= container.hosts if copy == 1 else set()
-        draft.accept(container.at, f"the node {node.name}")
+        draft.accept(container.at, f"the node {node.name}", key=("nodes", node.name))
         nodes.append(node)
     return nodes
 

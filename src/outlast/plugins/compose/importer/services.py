@@ -125,7 +125,7 @@ def _take_pgpool_backends(draft: Draft, container: Container) -> None:
             if host:
                 servers.append(ListedServer(value.at, "", host, port or 5432))
     for server, node in listed_nodes(draft, [servers]).items():
-        draft.accept(server.at, f"the node {node.name}")
+        draft.accept(server.at, f"the node {node.name}", key=("nodes", node.name))
 
 
 def take_node_ports(draft: Draft, cluster: ContainerCluster) -> None:

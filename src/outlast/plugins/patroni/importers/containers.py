@@ -257,7 +257,7 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
         host = host_and_port(address, 5432)[0]
         _check_own(draft, container, address, address.at)
         node.hosts |= set() if host in ("", "localhost", "127.0.0.1", "0.0.0.0") else {host}
-        draft.accept(address.at, f"the node {node.name}")
+        draft.accept(address.at, f"the node {node.name}", key=("nodes", node.name))
     used = " ".join(source.text for file in container.files if (source := file.source))
     for key, value in container.env.items():
         if _DYNAMIC_VARIABLE.fullmatch(key) and value and not re.search(rf"\${{?{key}\b", used):
@@ -320,7 +320,7 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
             hosts.append(host_and_port(own))
         # An unset variable leaves a host empty, but it is still a member.
         draft.dcs = {f"{host or f'unset{n}'}:{port}": value.at for n, (host, port) in enumerate(hosts)}
-        draft.accept(value.at, f"dcs: {len(draft.dcs)} (etcd members)")
+        draft.accept(value.at, f"dcs: {len(draft.dcs)} (etcd members)", key=("dcs",))
     kind = next((kind for kind in ("etcd", "consul", "zookeeper") if kind in cluster.others), None)
     members = cluster.others.get(kind or "", [])
     named = [member for member in members if member.is_named_in(" ".join(draft.dcs))]

@@ -206,7 +206,7 @@ def _node(settings: Settings, host: str, at: At, *, is_primary: bool) -> None:
                 hint="keep only one host in the master group, or only one cluster per file",
             )
         node.role = "primary"
-    draft.accept(at, f"the node {node.name}")
+    draft.accept(at, f"the node {node.name}", key=("nodes", node.name))
     if follows := settings.known("patroni_replicatefrom"):
         take_tag(draft, node, follows.at, "replicatefrom", follows.value)
     if tags := settings.known("patroni_tags"):
@@ -303,7 +303,9 @@ def _service(settings: Settings, name: str, kind: str) -> bool:
         if not parse_bool(wanted.value):
             del draft.services[service]
             draft.defaults = {key: value for key, value in draft.defaults.items() if key[0] != kind}
-        draft.accept(wanted.at, f"services: {'one' if service in draft.services else 'no'} {kind}")
+        draft.accept(
+            wanted.at, f"services: {'one' if service in draft.services else 'no'} {kind}", key=("services",)
+        )
     return any(known == kind for known, _ in draft.services.values())
 
 

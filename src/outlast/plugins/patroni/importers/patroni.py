@@ -157,11 +157,11 @@ def scope(walk: Walk) -> None:
             why="" if clean == name else "a lab name can contain only letters, digits, - and _",
             harmless=True,
         )
+    elif name:
+        walk.leave_out("a lab name must contain ASCII letters or digits", "scope", harmless=True)
     else:
-        why = (
-            "a lab name must contain ASCII letters or digits" if name else "the value is an unfilled template"
-        )
-        walk.leave_out(why, "scope", harmless=True)
+        walk.leave_out("the value is an unfilled template", "scope", harmless=True)
+        walk.draft.unrendered.add(walk.at("scope"))
     walk.leave_out("not needed, because the lab's etcd serves only one cluster", "namespace", harmless=True)
 
 
@@ -178,7 +178,7 @@ def _node(walk: Walk) -> DraftNode:
     )
     node = walk.draft.own_node(name, host, port, walk.at(*path))
     if name:
-        walk.draft.accept(walk.at("name"), f"the node {node.name}")
+        walk.draft.accept(walk.at("name"), f"the node {node.name}", key=("nodes", node.name))
     if walk.get("postgresql", "connect_address") is not None:
         action = Action.TAKEN if node.address and port == 5432 else Action.CHANGED
         at = "" if node.address else "; the lab assigns its address"
@@ -366,6 +366,7 @@ def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue)
         return
     if is_template(value):
         draft.leave_out(at, "the value is an unfilled template")
+        draft.unrendered.add(at)
         if name in (*SWITCH_TAGS, *PRIORITY_TAGS, "replicatefrom"):
             draft.warn(at, f"the {name} tag is an unfilled template, so it is not set on any node in the lab")
         return
@@ -387,7 +388,7 @@ def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue)
         draft.leave_out(at, SECRET_LEFT_OUT, harmless=True)
         return
     node.tags[name] = switch(value)
-    draft.accept(at, f"nodes.{node.name}.tags.{name}: {shown(value)}")
+    draft.accept(at, f"nodes.{node.name}.tags.{name}: {shown(value)}", key=("nodes", node.name, "tags", name))
 
 
 def watchdog(walk: Walk) -> None:

@@ -128,7 +128,7 @@ def _node(settings: Settings, host: str, at: At) -> None:
                 "defines a second primary", hint="set pg_role: primary on only one host in each cluster"
             )
         node.role = "primary"
-    draft.accept(at, f"the node {node.name}")
+    draft.accept(at, f"the node {node.name}", key=("nodes", node.name))
     if (upstream := settings.known("pg_upstream")) and node.role == "primary":
         warn_standby_cluster(draft, upstream.at)
     elif upstream:

@@ -82,4 +82,4 @@ def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
         if host in LOOPBACK and node is not None and has_own_host and len(words) == 1:
             host = node.address or node.name  # each node talks to the member on its own host
         draft.dcs.setdefault(f"{'localhost' if host in LOOPBACK else host}:{port}", at)
-    draft.accept(at, f"dcs: {len(draft.dcs)} (etcd members found so far)")
+    draft.accept(at, f"dcs: {len(draft.dcs)} (etcd members found so far)", key=("dcs",))

@@ -6,7 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Final
 
 from pydantic import JsonValue
@@ -88,6 +88,7 @@ class DraftState:
         proxy_hosts: The addresses on which HAProxy accepts writes.
         claimed: See ``expect_unique``.
         data_directories: The data directories that each program's files name.
+        unrendered: The lines that were left out only because they are templates.
     """
 
     machine: Machine
@@ -118,6 +119,7 @@ class DraftState:
     proxy_hosts: list[str] = field(default_factory=list)
     claimed: dict[str, At] = field(default_factory=dict)
     data_directories: dict[str, dict[str, At]] = field(default_factory=dict)
+    unrendered: set[At] = field(default_factory=set)
     _copy: FileCopy | None = None
 
     def read(self, fact: Fact, at: At) -> None:
@@ -195,21 +197,21 @@ class DraftState:
             f"the file has no cluster named {shown(wanted)}", hint=f"set --cluster to one of: {names}"
         )
 
-    def note(self, at: At, action: Action, text: str, *, harmless: bool = False) -> None:
-        """Add a note on how a line was used."""
-        self.notes.append(ImportNote(at, action, text, harmless))
+    def note(self, at: At, action: Action, text: str, *, harmless: bool = False, key: Path = ()) -> None:
+        """Add a note on how a line was used. key: see ``ImportNote``."""
+        self.notes.append(ImportNote(at, action, text, harmless, key))
 
     def leave_out(self, at: At, why: str, *, harmless: bool = False) -> None:
         """Note that a line is not in the cluster file."""
         self.note(at, Action.LEFT_OUT, why, harmless=harmless)
 
-    def change(self, at: At, text: str, *, harmless: bool = False) -> None:
+    def change(self, at: At, text: str, *, harmless: bool = False, key: Path = ()) -> None:
         """Note that a line was changed to fit the lab."""
-        self.note(at, Action.CHANGED, text, harmless=harmless)
+        self.note(at, Action.CHANGED, text, harmless=harmless, key=key)
 
-    def accept(self, at: At, text: str) -> None:
+    def accept(self, at: At, text: str, *, key: Path = ()) -> None:
         """Note that a line applies in the lab as it is."""
-        self.note(at, Action.TAKEN, text)
+        self.note(at, Action.TAKEN, text, key=key)
 
     def take(
         self,
@@ -257,6 +259,7 @@ class DraftState:
             Action.CHANGED if why else Action.TAKEN,
             f"{words}; {why}" if why else words,
             harmless=harmless,
+            key=to,
         )
 
     def retract(self, to: Path, why: str, *, harmless: bool = False) -> None:
@@ -265,11 +268,8 @@ class DraftState:
         self.disputed.pop(to, None)
         if self.settings.pop(to, None) is None:
             return
-        prefix = f"{'.'.join(map(str, to))}:"
         self.notes[:] = [
-            replace(note, action=Action.LEFT_OUT, words=why, harmless=harmless)
-            if note.words.startswith(prefix)
-            else note
+            ImportNote(note.at, Action.LEFT_OUT, why, harmless) if note.key == to else note
             for note in self.notes
         ]
 
@@ -346,6 +346,7 @@ class DraftState:
                 f"the node {shown(name)} is renamed to {clean}, because names may contain only letters, digits, - "
                 "and _",
                 harmless=True,
+                key=("nodes", clean),
             )
         return clean
 

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping
-from dataclasses import replace
 
 from pydantic import JsonValue
 
 from outlast.config.cluster import ClusterSpec
-from outlast.config.importers.base import Action, shown
+from outlast.config.importers.base import Action, ImportNote, shown
 from outlast.config.importers.importer import ChecksSettings
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import UnavailableError
@@ -101,8 +100,8 @@ def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
     draft.warn(at, f"not preloaded: {why}", harmless=harmless)
     if kept:
         draft.settings[path] = (",".join(kept), at)
-        draft.notes[:] = [note for note in draft.notes if not note.words.startswith(f"{'.'.join(path)}:")]
-        draft.change(at, f"{setting}: {','.join(kept)}; {why}", harmless=harmless)
+        draft.notes[:] = [note for note in draft.notes if note.key != path]
+        draft.change(at, f"{setting}: {','.join(kept)}; {why}", harmless=harmless, key=path)
     else:
         draft.retract(path, why, harmless=harmless)
 
@@ -118,15 +117,9 @@ def _fit_hba(draft: Draft) -> None:
             kept.append(rule)
             continue
         why = f"PostgreSQL cannot load the rule {shown(rule)}: {error}"
-        taken = [
-            index
-            for index, note in enumerate(draft.notes)
-            if note.words == f"postgresql.pg_hba: {shown(rule)}" or note.words.startswith(f"{rule};")
-        ]
+        taken = [index for index, note in enumerate(draft.notes) if note.item == rule]
         for index in taken:
-            draft.notes[index] = replace(
-                draft.notes[index], action=Action.LEFT_OUT, words=why, harmless=False
-            )
+            draft.notes[index] = ImportNote(draft.notes[index].at, Action.LEFT_OUT, why)
         draft.warn(draft.notes[taken[0]].at if taken else first, f"{why}; the rule is skipped")
     draft.settings[path] = (kept, first)
 

@@ -250,7 +250,7 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
     known = {node.name: set(node.hosts) for node in draft.nodes}
     nodes = listed_nodes(draft, lists)
     for server, node in nodes.items():
-        draft.accept(server.at, f"the node {node.name} is imported")
+        draft.accept(server.at, f"the node {node.name} is imported", key=("nodes", node.name))
     first = backends[0]
     if first.role == WRITE and not first.last("server-template"):
         compare_servers(
@@ -403,7 +403,7 @@ def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence
             draft.warn(at, f"all servers in the lab use {name} {shown(chosen[name])}, not {shown(value)}")
     for name, value, at in rest:
         if chosen.get(name) == value:
-            draft.accept(at, f"haproxy.{name}: {shown(value)}")
+            draft.accept(at, f"haproxy.{name}: {shown(value)}", key=("haproxy", name))
         else:
             draft.leave_out(
                 at,

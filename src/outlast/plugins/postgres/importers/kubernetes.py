@@ -118,7 +118,7 @@ def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) 
         )
     for number in range(first, first + count):
         draft.node(f"{cluster_name(prefix) or 'pg'}-{number}", "", None, at)
-    draft.accept(at, f"nodes: {count}")
+    draft.accept(at, f"nodes: {count}", key=("nodes",))
 
 
 def take_tag(draft: Draft, at: At, tag: str) -> None:

@@ -89,7 +89,12 @@ def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
         at = draft.nodes[0].at if draft.nodes else fallback
         draft.nodes.append(DraftNode(draft.free_name("", at), at))
         draft.added_nodes += 1
-        draft.change(at, f"the node {draft.nodes[-1].name} is added: {reason}", harmless=True)
+        draft.change(
+            at,
+            f"the node {draft.nodes[-1].name} is added: {reason}",
+            harmless=True,
+            key=("nodes", draft.nodes[-1].name),
+        )
     if draft.added_nodes and not is_stated:
         yours = "the files describe only one node" if described else "the files list no nodes"
         draft.differ(

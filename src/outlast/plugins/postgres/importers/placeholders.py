@@ -36,7 +36,11 @@ def check_templates(draft: Draft, sources: Sequence[Source]) -> None:
     for source in sources:
         if placeholder_in(source.text) is None:
             continue
-        used = {note.at.line or 0 for note in draft.notes if note.at.file == source.file and _mattered(note)}
+        used = {
+            note.at.line or 0
+            for note in draft.notes
+            if note.at.file == source.file and _mattered(note, draft)
+        }
         lines = [
             line
             for line in sorted(used)
@@ -61,8 +65,10 @@ def _is_defined(placeholder: str, sources: Sequence[Source]) -> bool:
     return any(definition.search(source.text) for source in sources)
 
 
-def _mattered(note: ImportNote) -> bool:
+def _mattered(note: ImportNote, draft: Draft) -> bool:
     """Return whether a line was used, or would have been if it had a value."""
     if is_secret(note.at.key):
         return False
-    return note.action is not Action.LEFT_OUT or "template" in note.words or bool(placeholder_in(note.words))
+    return (
+        note.action is not Action.LEFT_OUT or note.at in draft.unrendered or bool(placeholder_in(note.words))
+    )

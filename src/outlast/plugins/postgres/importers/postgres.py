@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from typing import Final
 
 from pydantic import JsonValue
 
 from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.config.importers.base import At, is_secret, shown
+from outlast.config.importers.base import Action, At, ImportNote, is_secret, shown
 from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
 from outlast.plugins.postgres.importers._harmless import (
     PARAMETERS,
@@ -204,13 +205,20 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
         fields = text.split(" ")
         if reason := _why_no_hba(fields):
             draft.leave_out(at, reason)
+            if "{{" in text:
+                draft.unrendered.add(at)
             continue
         if replicator not in (REPLICATOR, SUPERUSER) and fields[2:3] == [replicator]:
             fields[2] = REPLICATOR
             text = " ".join(fields)
-            draft.change(at, f"{text}; the lab's replication role is {REPLICATOR}", harmless=True)
+            note = ImportNote(
+                at, Action.CHANGED, f"{text}; the lab's replication role is {REPLICATOR}", harmless=True
+            )
         else:
-            draft.accept(at, f"postgresql.pg_hba: {shown(text)}")
+            note = ImportNote(
+                at, Action.TAKEN, f"postgresql.pg_hba: {shown(text)}", key=("postgresql", "pg_hba")
+            )
+        draft.notes.append(replace(note, item=text))
         kept.append(text)
     if kept and first is None:
         draft.settings["postgresql", "pg_hba"] = (kept, at)
