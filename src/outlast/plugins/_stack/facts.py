@@ -10,6 +10,7 @@ from outlast.plugins._stack.model import Stack, StackHost
 from outlast.plugins._stack.patroni_variables import with_variables
 from outlast.plugins._stack.section import HostFacts
 from outlast.plugins._stack.services import STORES, HostService, dig, running, services_of
+from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.sdk import Source
 
 MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
@@ -153,7 +154,7 @@ def sync_of(stack: Stack) -> str:
         *(dig(one, "postgresql", "parameters", key) for one in sections),
     ]
     names = str(next(filter(None, stated), ""))
-    return "off" if not names else "quorum" if names.upper().startswith("ANY") else "strict"
+    return "off" if not names else "quorum" if standby_names(names).quorum else "strict"
 
 
 def delays(stack: Stack) -> Iterator[tuple[str, float]]:

@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from typing import Final, Literal, Protocol, runtime_checkable
 
 from outlast.config.cluster import Sync
-from outlast.plugins.postgres.servers.failover_cost import WAITING, standbys_required
+from outlast.plugins.postgres.servers._standby_names import standby_names
+from outlast.plugins.postgres.servers.failover_cost import WAITING
 from outlast.plugins.postgres.servers.sighting import ServerSighting
 
 UNKNOWN: Final = "unknown"
@@ -102,5 +103,5 @@ def reading_of(settings: Mapping[str, str], policy: SyncPolicy | None) -> SyncRe
         return SyncReading()
     if not names.strip():
         return SyncReading("off", 0, False, "", commit)
-    is_quorum = names.upper().split()[0] == "ANY"
-    return SyncReading("quorum" if is_quorum else "on", standbys_required(names), None, names, commit)
+    parsed = standby_names(names)
+    return SyncReading("quorum" if parsed.quorum else "on", parsed.count, None, names, commit)

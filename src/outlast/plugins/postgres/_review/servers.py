@@ -26,6 +26,7 @@ from outlast.plugins.postgres._review.model import (
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.plugins.postgres.importers._hba import REPLICATION, _contains, _is_local
 from outlast.plugins.postgres.importers.draft import is_address
+from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.plugins.postgres.servers.hba import PASSWORD_METHODS, HbaRule, _parse_rule, rule_error
 
 _NUMBER: Final = re.compile(r"[-+]?(0x[\da-fA-F]+|[\d.]+([eE][-+]?\d+)?) *([kMGT]?B|[um]?s|min|h|d)?")
@@ -77,8 +78,7 @@ def check_parameters(
     names = parameters["synchronous_standby_names"]
     review.apply("postgresql", parameters, sync=sync or bool(names.text), patroni=patroni)
     if names.text and not sync and review.node_count:
-        count = re.match(r"(?:any|first)? *([0-9]{1,9}) *\(", names.word)
-        wanted, standbys = int(count[1]) if count else 1, review.node_count - 1
+        wanted, standbys = standby_names(names.text).count, review.node_count - 1
         if wanted >= standbys or ("*" not in names.text and wanted > names.text.count(",")):
             review.add("no-spare-sync-standby", names, sure=wanted > standbys)
 

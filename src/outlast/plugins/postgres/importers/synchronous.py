@@ -1,32 +1,19 @@
 """A hand-set ``synchronous_standby_names`` as the synchronous settings of a cluster file.
 
-Source: PostgreSQL manual, "Replication", and its syncrep_gram.y.
+Source: PostgreSQL manual, "Replication".
 """
 
 from __future__ import annotations
 
-import re
-from dataclasses import dataclass
 from typing import Final
 
 from pydantic import JsonValue
 
 from outlast.config.importers.base import At, shown
 from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.servers._standby_names import VALID_NAMES, StandbyNames, standby_names
 
-_NAME: Final = r'"(?:[^"]|"")*"|[^\s",()]+'
-_LIST: Final = rf"(?:{_NAME})(?:\s*,\s*(?:{_NAME}))*"
-_COUNTED: Final = re.compile(rf"(?:(first|any)\s+)?([0-9]{{1,9}})\s*\(\s*({_LIST})\s*\)", re.IGNORECASE)
 _NO_WAIT: Final = ("off", "local", "false", "no", "0")
-
-
-@dataclass(frozen=True, slots=True)
-class StandbyNames:
-    """A value of ``synchronous_standby_names``: commits wait for ``count`` of ``names``, any of them if ``quorum``."""
-
-    quorum: bool
-    count: int
-    names: tuple[str, ...]
 
 
 def parse_standby_names(text: str) -> StandbyNames | None:
@@ -34,16 +21,11 @@ def parse_standby_names(text: str) -> StandbyNames | None:
     text = text.strip()
     if not text:
         return None
-    if match := _COUNTED.fullmatch(text):
-        method, count, listed = match[1] or "", int(match[2]), match[3]
-    elif re.fullmatch(_LIST, text):
-        method, count, listed = "", 1, text
-    else:
+    if not VALID_NAMES.fullmatch(text):
         raise ValueError("is not a valid list of standbys")
-    if count < 1:
+    if (parsed := standby_names(text)).count < 1:
         raise ValueError("must require at least one standby")
-    names = (name[1:-1].replace('""', '"') if name[0] == '"' else name for name in re.findall(_NAME, listed))
-    return StandbyNames(method.lower() == "any", count, tuple(names))
+    return parsed
 
 
 def take_sync(draft: Draft, at: At, mode: str, *, count: int = 1, strict: bool | None = None) -> None:

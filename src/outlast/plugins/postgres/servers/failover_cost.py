@@ -6,11 +6,11 @@ they decide, not the lag. Source: PostgreSQL manual, "Synchronous Replication".
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.plugins.postgres.servers.inspection import SeenStandby, Survey
 from outlast.plugins.postgres.servers.refused import REPLICATION
 from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
@@ -126,5 +126,4 @@ def _safety(primary: Survey, standby: SeenStandby) -> tuple[bool, str]:
 
 def standbys_required(names: str) -> int:
     """Return how many confirmations a commit waits for with this synchronous_standby_names."""
-    counted = re.match(r"(?i)\s*(?:(?:any|first)\s+)?(\d+)\s*\(", names)
-    return int(counted[1]) if counted else int(bool(names.strip()))
+    return standby_names(names).count

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -11,6 +10,7 @@ from outlast.plugins.patroni.simulation.model.environment import Surroundings
 from outlast.plugins.patroni.simulation.model.network import retransmission_delay_s
 from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
 from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
+from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
 
@@ -34,10 +34,8 @@ class Stream:
 @functools.lru_cache(maxsize=256)
 def parse_standby_names(setting: str) -> tuple[bool, int, tuple[str, ...]]:
     """Return whether ``synchronous_standby_names`` is a quorum, how many it waits for, and its names."""
-    listed = re.fullmatch(r"\s*(any|first)?\s*(\d+)\s*\((.*)\)\s*", setting.lower())
-    method, count, names = listed.groups() if listed else ("", "1", setting.lower())
-    members = tuple(name.strip().strip('"') for name in names.split(",") if name.strip())
-    return method == "any", int(count) if members else 0, members
+    parsed = standby_names(setting.lower())
+    return parsed.quorum, parsed.count if parsed.names else 0, parsed.names
 
 
 class Replication:
