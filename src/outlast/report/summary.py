@@ -19,7 +19,7 @@ from outlast.history._programs import HEADLINE
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
 from outlast.report.findings import CheckResult
-from outlast.report.run_report import RunReport
+from outlast.report.run_report import RunReport, _number
 
 NOT_MEASURED: Final = "not measured"
 _CONNECTIONS_LABEL: Final = "New connections"
@@ -467,10 +467,6 @@ def _period(first_s: float, last_s: float) -> str:
 
 def _details(check: CheckResult) -> Mapping[str, JSON]:
     return check.evidence[0].details if check.evidence else {}
-
-
-def _number(value: JSON) -> float | None:
-    return value if isinstance(value, int | float) and not isinstance(value, bool) else None
 
 
 def _sentence(text: str) -> str:

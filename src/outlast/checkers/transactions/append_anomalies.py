@@ -68,19 +68,9 @@ def _orders(history: AppendHistory, anomalies: Anomalies) -> None:
     anomalies.add("incompatible-order", len(keys), incompatible())
     twice = reads[versions.is_prefix & (length >= versions.first_repeat[key])].tolist()
     twice += [read for read in odd.tolist() if len(np.unique(txns.list_of(read))) < len(txns.list_of(read))]
-    anomalies.add(
-        "duplicate-elements",
-        len(twice),
-        (
-            case(
-                "duplicate-elements",
-                txns,
-                (history.txn_of_mop[read],),
-                f"a read of {txns.key_name(int(txns.key[read]))} contains an element twice: {show_list(txns, read)}",
-            )
-            for read in twice
-        ),
-    )
+    for read in anomalies._count("duplicate-elements", twice):
+        message = f"a read of {txns.key_name(int(txns.key[read]))} contains an element twice: {show_list(txns, read)}"
+        anomalies._show(case("duplicate-elements", txns, (history.txn_of_mop[read],), message))
 
 
 def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -125,19 +115,11 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
             )
 
     anomalies.add("G1a", int(g1a.sum()), g1a_cases())
-    anomalies.add(
-        "garbage-read",
-        len(garbage),
-        (
-            case(
-                "garbage-read",
-                txns,
-                (txn_of_mop[read],),
-                f"a read of {txns.key_name(each)} contains {txns.value_name(element)}, which was never appended",
-            )
-            for (each, element), read in garbage.items()
-        ),
-    )
+    for (each, element), read in anomalies._count("garbage-read", garbage.items()):
+        message = (
+            f"a read of {txns.key_name(each)} contains {txns.value_name(element)}, which was never appended"
+        )
+        anomalies._show(case("garbage-read", txns, (txn_of_mop[read],), message))
 
 
 def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -155,21 +137,13 @@ def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
     between = np.flatnonzero(
         (writer != NOBODY) & _intermediate(history)[writer] & (txn_of_mop[writer] != txn_of_mop[reads])
     )
-    anomalies.add(
-        "G1b",
-        len(between),
-        (
-            case(
-                "G1b",
-                txns,
-                (txn_of_mop[reads[place]], txn_of_mop[writer[place]]),
-                f"a read of {txns.key_name(int(key[place]))} ends with "
-                f"{txns.value_name(int(txns.value[writer[place]]))}, an intermediate state of "
-                f"{show(txns, int(txn_of_mop[writer[place]]))}",
-            )
-            for place in between.tolist()
-        ),
-    )
+    for place in anomalies._count("G1b", between.tolist()):
+        message = (
+            f"a read of {txns.key_name(int(key[place]))} ends with "
+            f"{txns.value_name(int(txns.value[writer[place]]))}, an intermediate state of "
+            f"{show(txns, int(txn_of_mop[writer[place]]))}"
+        )
+        anomalies._show(case("G1b", txns, (txn_of_mop[reads[place]], txn_of_mop[writer[place]]), message))
 
 
 def _intermediate(history: AppendHistory) -> Mask:
@@ -194,20 +168,12 @@ def _reordered_appends(history: AppendHistory, anomalies: Anomalies) -> None:
     wrong = same & (following != NOBODY) & ((place == NOBODY) | (place > following))
     pairs = dict.fromkeys(zip(earlier[wrong].tolist(), later[wrong].tolist(), strict=True))
     pairs |= dict.fromkeys(_reordered_off_order(history))
-    anomalies.add(
-        "reordered-appends",
-        len(pairs),
-        (
-            case(
-                "reordered-appends",
-                txns,
-                (txn_of_mop[first],),
-                f"{txns.key_name(int(txns.key[then]))} contains {txns.value_name(int(txns.value[then]))} without a "
-                f"preceding {txns.value_name(int(txns.value[first]))}, which the same transaction appended first",
-            )
-            for first, then in pairs
-        ),
-    )
+    for first, then in anomalies._count("reordered-appends", pairs):
+        message = (
+            f"{txns.key_name(int(txns.key[then]))} contains {txns.value_name(int(txns.value[then]))} without a "
+            f"preceding {txns.value_name(int(txns.value[first]))}, which the same transaction appended first"
+        )
+        anomalies._show(case("reordered-appends", txns, (txn_of_mop[first],), message))
 
 
 def _reordered_off_order(history: AppendHistory) -> Iterator[tuple[int, int]]:
@@ -237,21 +203,20 @@ def _dirty_update(history: AppendHistory, anomalies: Anomalies) -> None:
     known, outcome = known[told], outcome[told]
     same = versions.key[known[1:]] == versions.key[known[:-1]]
     dirty = np.flatnonzero(same & (outcome[:-1] == int(Outcome.FAIL)) & (outcome[1:] == int(Outcome.OK)))
-    anomalies.add(
-        "dirty-update",
-        len(dirty),
-        (
+    for at in anomalies._count("dirty-update", dirty.tolist()):
+        message = (
+            f"on {txns.key_name(int(versions.key[known[at]]))}, the committed append of "
+            f"{txns.value_name(int(versions.element[known[at + 1]]))} follows that of "
+            f"{txns.value_name(int(versions.element[known[at]]))}, whose transaction failed"
+        )
+        anomalies._show(
             case(
                 "dirty-update",
                 txns,
                 (txn_of_mop[versions.writer[known[at]]], txn_of_mop[versions.writer[known[at + 1]]]),
-                f"on {txns.key_name(int(versions.key[known[at]]))}, the committed append of "
-                f"{txns.value_name(int(versions.element[known[at + 1]]))} follows that of "
-                f"{txns.value_name(int(versions.element[known[at]]))}, whose transaction failed",
+                message,
             )
-            for at in dirty.tolist()
-        ),
-    )
+        )
 
 
 def _lost_update(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -273,21 +238,14 @@ def _lost_update(history: AppendHistory, anomalies: Anomalies) -> None:
     for read in reads[~prefix[reads]].tolist():
         seen.setdefault((int(txns.key[read]), tuple(txns.list_of(read).tolist())), []).append(read)
     lost = [(key, group) for (key, _), group in seen.items() if len(group) > 1]
-    anomalies.add(
-        "lost-update",
-        len(lost),
-        (
-            case(
-                "lost-update",
-                txns,
-                [txn_of_mop[read] for read in group],
-                f"{len(group)} transactions read {txns.key_name(key)} as {show_list(txns, group[0])} and then "
-                "appended to it, so all but one missed another's update",
-                key=txns.key_name(key),
-            )
-            for key, group in lost
-        ),
-    )
+    for key, group in anomalies._count("lost-update", lost):
+        message = (
+            f"{len(group)} transactions read {txns.key_name(key)} as {show_list(txns, group[0])} and then "
+            "appended to it, so all but one missed another's update"
+        )
+        anomalies._show(
+            case("lost-update", txns, [txn_of_mop[read] for read in group], message, key=txns.key_name(key))
+        )
     told = np.isin(reads, [read for _, group in lost for read in group])
     _cursor(history, anomalies, reads[~told], appends[~told])
 
@@ -305,20 +263,12 @@ def _cursor(history: AppendHistory, anomalies: Anomalies, reads: I64, appends: I
         else seen > 0
     )
     between = np.flatnonzero((seen != ELSEWHERE) & (before != seen) & ~own)
-    anomalies.add(
-        "G-cursor",
-        len(between),
-        (
-            case(
-                "G-cursor",
-                txns,
-                (txn_of_mop[reads[at]],),
-                f"a transaction read {txns.key_name(int(key[at]))} as {show_list(txns, int(reads[at]))} and appended "
-                f"{txns.value_name(int(txns.value[appends[at]]))}, but another transaction appended in between",
-            )
-            for at in between.tolist()
-        ),
-    )
+    for at in anomalies._count("G-cursor", between.tolist()):
+        message = (
+            f"a transaction read {txns.key_name(int(key[at]))} as {show_list(txns, int(reads[at]))} and appended "
+            f"{txns.value_name(int(txns.value[appends[at]]))}, but another transaction appended in between"
+        )
+        anomalies._show(case("G-cursor", txns, (txn_of_mop[reads[at]],), message))
 
 
 def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -339,34 +289,18 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
             internal.append((txn, *bad))
         if (read := _reads_its_future(txns, txn)) is not None:
             future.append((txn, read))
-    anomalies.add(
-        "internal",
-        len(internal),
-        (
-            case(
-                "internal",
-                txns,
-                (txn,),
-                f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, but the "
-                f"transaction's own reads and appends imply {expected}",
-            )
-            for txn, mop, expected in internal
-        ),
-    )
-    anomalies.add(
-        "future-read",
-        len(future),
-        (
-            case(
-                "future-read",
-                txns,
-                (txn,),
-                f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, including an "
-                "element that the transaction only appends later",
-            )
-            for txn, mop in future
-        ),
-    )
+    for txn, mop, expected in anomalies._count("internal", internal):
+        message = (
+            f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, but the "
+            f"transaction's own reads and appends imply {expected}"
+        )
+        anomalies._show(case("internal", txns, (txn,), message))
+    for txn, mop in anomalies._count("future-read", future):
+        message = (
+            f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, including an "
+            "element that the transaction only appends later"
+        )
+        anomalies._show(case("future-read", txns, (txn,), message))
 
 
 def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
+from itertools import islice
+from typing import TypeVar
 
 from outlast.checkers.base import Evidence
 from outlast.history.history import JSON
 from outlast.history.txn import Txns
+
+_T = TypeVar("_T")
 
 CASES_SHOWN = 4
 """Cases of one anomaly that become evidence; all are counted."""
@@ -30,6 +34,14 @@ class Anomalies:
             if len(shown) >= CASES_SHOWN:
                 return
             shown.append(case)
+
+    def _count(self, name: str, found: Collection[_T]) -> Iterable[_T]:
+        """Count the cases of an anomaly, and return as many of them as there is room to ``_show``."""
+        self.add(name, len(found), ())
+        return islice(found, max(0, CASES_SHOWN - len(self.cases.get(name, ()))))
+
+    def _show(self, case: Evidence) -> None:
+        self.cases[str(case.details["anomaly"])].append(case)
 
 
 @dataclass(frozen=True, slots=True)

@@ -151,49 +151,23 @@ class RegisterHistory:
             ("G1a", g1a, "whose transaction failed"),
             ("G1b", g1b, "which its writer later overwrote in the same transaction"),
         ):
-            anomalies.add(
-                anomaly,
-                len(cases),
-                (
-                    case(
-                        anomaly,
-                        txns,
-                        (txn, by),
-                        f"a read of {name(v[0])} returned {value(v[1])}, {why}: {show(txns, by)}",
-                    )
-                    for txn, v, by in cases
-                ),
+            for txn, v, by in anomalies._count(anomaly, cases):
+                message = f"a read of {name(v[0])} returned {value(v[1])}, {why}: {show(txns, by)}"
+                anomalies._show(case(anomaly, txns, (txn, by), message))
+        for txn, mop, due in anomalies._count("internal", self.internal):
+            message = (
+                f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, but the "
+                f"transaction itself had read or written {value(due)}"
             )
-        anomalies.add(
-            "internal",
-            len(self.internal),
-            (
-                case(
-                    "internal",
-                    txns,
-                    (txn,),
-                    f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, but the "
-                    f"transaction itself had read or written {value(due)}",
-                )
-                for txn, mop, due in self.internal
-            ),
-        )
+            anomalies._show(case("internal", txns, (txn,), message))
         self._add_strange_reads(anomalies, acked)
         lost = [(v, group) for v, group in self.updates.items() if len(group) > 1]
-        anomalies.add(
-            "lost-update",
-            len(lost),
-            (
-                case(
-                    "lost-update",
-                    txns,
-                    [txn for txn, _ in group],
-                    f"{len(group)} transactions read {name(v[0])} = {value(v[1])} and then wrote it, so all but one "
-                    "overwrote an update that they had not seen",
-                )
-                for v, group in lost
-            ),
-        )
+        for v, group in anomalies._count("lost-update", lost):
+            message = (
+                f"{len(group)} transactions read {name(v[0])} = {value(v[1])} and then wrote it, so all but one "
+                "overwrote an update that they had not seen"
+            )
+            anomalies._show(case("lost-update", txns, [txn for txn, _ in group], message))
         return anomalies
 
     def _add_strange_reads(self, anomalies: Anomalies, acked: Mask) -> None:
@@ -209,48 +183,22 @@ class RegisterHistory:
             and v not in self.overwritten
             and v not in self.aborted
         }
-        anomalies.add(
-            "garbage-read",
-            len(garbage),
-            (
-                case(
-                    "garbage-read",
-                    txns,
-                    (txn,),
-                    f"a read of {name(v[0])} returned {value(v[1])}, which was never written",
-                )
-                for v, txn in garbage.items()
-            ),
-        )
-        anomalies.add(
-            "G-cursor",
-            len(self.moved),
-            (
-                case(
-                    "G-cursor",
-                    txns,
-                    (txn,),
-                    f"a transaction read {name(int(txns.key[mop]))} again before writing it and got "
-                    f"{value(int(txns.value[mop]))}, so another transaction wrote it in between",
-                )
-                for txn, mop in self.moved
-            ),
-        )
+        for v, txn in anomalies._count("garbage-read", garbage.items()):
+            message = f"a read of {name(v[0])} returned {value(v[1])}, which was never written"
+            anomalies._show(case("garbage-read", txns, (txn,), message))
+        for txn, mop in anomalies._count("G-cursor", self.moved):
+            message = (
+                f"a transaction read {name(int(txns.key[mop]))} again before writing it and got "
+                f"{value(int(txns.value[mop]))}, so another transaction wrote it in between"
+            )
+            anomalies._show(case("G-cursor", txns, (txn,), message))
         future = [(txn, mop) for txn, mop in self.future if acked[txn]]
-        anomalies.add(
-            "future-read",
-            len(future),
-            (
-                case(
-                    "future-read",
-                    txns,
-                    (txn,),
-                    f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, which the "
-                    "transaction itself only writes later",
-                )
-                for txn, mop in future
-            ),
-        )
+        for txn, mop in anomalies._count("future-read", future):
+            message = (
+                f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, which the "
+                "transaction itself only writes later"
+            )
+            anomalies._show(case("future-read", txns, (txn,), message))
 
     def add_dependencies(self, builder: GraphBuilder, anomalies: Anomalies, inferred: str = "") -> None:
         """Add the edges, and note keys whose versions come before themselves.

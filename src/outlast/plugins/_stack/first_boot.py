@@ -15,6 +15,7 @@ from outlast.plugins._stack.passwords import password_of, pgpool_logins
 from outlast.plugins._stack.roots import postgres_home
 from outlast.plugins._stack.services import running, services_of, supply_units
 from outlast.plugins.postgres.importers.conf_file import connection_options
+from outlast.plugins.postgres.servers.bootstrap import identifier, literal
 from outlast.sdk import ConfigError
 
 _HEAD: Final = """\
@@ -159,14 +160,14 @@ class _NewServer:
     def _create(self, passwords: Mapping[str, str]) -> Iterator[str]:
         """Single-user mode needs no rule in pg_hba.conf."""
         commands = [
-            f"{'ALTER' if user == 'postgres' else 'CREATE'} USER {_identifier(user)} "
-            f"SUPERUSER REPLICATION PASSWORD {_literal(password)}"
+            f"{'ALTER' if user == 'postgres' else 'CREATE'} USER {identifier(user)} "
+            f"SUPERUSER REPLICATION PASSWORD {literal(password)}"
             for user, password in passwords.items()
         ]
         if hashing := self.settings.get("password_encryption"):
-            commands.insert(0, f"SET password_encryption = {_literal(hashing)}")
+            commands.insert(0, f"SET password_encryption = {literal(hashing)}")
         if self.login["dbname"] != "postgres":
-            commands.append(f"CREATE DATABASE {_identifier(self.login['dbname'])}")
+            commands.append(f"CREATE DATABASE {identifier(self.login['dbname'])}")
         yield 'initdb -N --auth-local=peer --auth-host=scram-sha-256 -D "$data" >/dev/null'
         single = 'postgres --single -D "$data" -c exit_on_error=on'
         single += " -c log_min_error_statement=panic -c log_checkpoints=off"
@@ -204,11 +205,3 @@ def _backend_name(stack: Stack, host: StackHost) -> str:
 def _pgpass_line(user: str, password: str) -> str:
     escaped = re.sub(r"[\\:]", r"\\\g<0>", password)
     return f"*:*:*:{user}:{escaped}\n"
-
-
-def _identifier(text: str) -> str:
-    return '"' + text.replace('"', '""') + '"'
-
-
-def _literal(text: str) -> str:
-    return "'" + text.replace("'", "''") + "'"

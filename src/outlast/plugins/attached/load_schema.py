@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection
-from typing import Any, Final
+from typing import Final
 
 from psycopg import sql
 
 from outlast.errors import UnavailableError
 from outlast.plugins.attached.spec import LOAD_NAME
 from outlast.plugins.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
-from outlast.plugins.postgres.servers.views import Connection
+from outlast.plugins.postgres.servers.views import Connection, _rows
 
 LOG: Final = logging.getLogger(__name__)
 
@@ -101,7 +101,3 @@ async def drop(primary: Connection) -> list[str]:
 async def active_clients(primary: Connection) -> int:
     """Return how many clients of a load, from any machine, have worked in the last seconds. Raises psycopg.Error."""
     return len(await _rows(primary, f"{_CLIENTS} AND state_change > now() - interval '3 s'"))
-
-
-async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
-    return await (await connection.execute(query.encode())).fetchall()

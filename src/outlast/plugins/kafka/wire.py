@@ -63,7 +63,6 @@ ERRORS: Final = {
 }
 
 _BATCH: Final = struct.Struct(">qiibIhiqqqhii")
-_CRC_FROM: Final = 21
 _CODEC_MASK: Final = 0x07
 _TRANSACTIONAL: Final = 0x10
 _CONTROL: Final = 0x20

@@ -16,7 +16,7 @@ from outlast.plugins.patroni.simulation.cluster import VirtualCluster
 from outlast.plugins.patroni.simulation.faults import AimedFault, Heal
 from outlast.plugins.patroni.simulation.model.scheduler import Signal, VirtualProcess
 from outlast.run.injections import OPERATION_GRACE_S, OPERATIONS
-from outlast.run.nemesis import FAILOVER_GRACE_S
+from outlast.run.nemesis import FAILOVER_GRACE_S, _repeats
 from outlast.run.plan import PlannedInjection, step_rng
 
 _POLL_S: Final = 0.5
@@ -131,8 +131,8 @@ class VirtualNemesis:
     def _aim(self, step: PlannedInjection, rng: random.Random) -> tuple[str, ...]:
         """Wait for the target, and behind an earlier repetition that still waits for it."""
         deadline = min(self._end, self._clock.now + self._promised_s + FAILOVER_GRACE_S)
-        while any(_follows(step, earlier) for earlier in self._aiming):
-            self._progress.until(lambda: not any(_follows(step, earlier) for earlier in self._aiming))
+        while any(_repeats(step, earlier) for earlier in self._aiming):
+            self._progress.until(lambda: not any(_repeats(step, earlier) for earlier in self._aiming))
         self._aiming.append(step)
         try:
             while not (targets := self._cluster.targets(step.on, rng)):
@@ -183,12 +183,6 @@ class VirtualNemesis:
     def _record_failure(self, step: PlannedInjection, error: OutlastError) -> None:
         self.ineffective.append(f"{step.fault} on {step.on} at {step.at_s:g} s: {error.message}")
         self._world.note(step.on, f"{step.fault} did not take effect: {error.message}")
-
-
-def _follows(step: PlannedInjection, earlier: PlannedInjection) -> bool:
-    """Whether a step repeats an earlier one, after that was to be healed."""
-    is_same = (step.fault, step.on) == (earlier.fault, earlier.on)
-    return is_same and not isinstance(earlier.heal, str) and earlier.at_s + earlier.heal < step.at_s
 
 
 def _describe(step: PlannedInjection) -> str:

@@ -9,6 +9,7 @@ from typing import Final, Literal
 
 from outlast.plugins.patroni.simulation.model.environment import ServerSettings, Surroundings
 from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
+from outlast.units import format_lsn as format_lsn
 
 FIRST_LSN: Final = 0x3000000
 CHECKPOINT_BYTES: Final = 120
@@ -47,11 +48,6 @@ class Branch:
             if branch.parent is not None and branch.parent.timeline != branch.timeline
         ]
         return "".join(reversed(lines))
-
-
-def format_lsn(lsn: int) -> str:
-    """Return a position as PostgreSQL prints it."""
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
 class VirtualServer:
