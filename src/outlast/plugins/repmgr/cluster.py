@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -16,27 +17,14 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.config.cluster import NodeSpec, without_node
-from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Host
-from outlast.pace import scaled
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.section import with_parameters
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers.operations import OperableServers
-from outlast.plugins.postgres.servers.server import PostgresServer, log_file
-from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast import sdk
+from outlast.plugins.postgres import sdk as pg
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START_TIMEOUT_S, RepmgrMember
-from outlast.plugins.streaming.settings import eligible
-from outlast.systems import maintenance, operator_log
-from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role
-from outlast.systems.wait import accepted, wait_for, wait_for_with_logs
 
 OPERATOR_LOOK_S: Final = 1.0
 REACH_TIMEOUT_S: Final = 10.0
+_STATUS_TIMEOUT_S: Final = 2.0
 
 _STATUS: Final = """
 SELECT coalesce(repmgr.repmgrd_is_running(), false), coalesce(repmgr.repmgrd_is_paused(), false),
@@ -53,29 +41,31 @@ class RepmgrStatus:
     primary: str | None
 
 
-class RepmgrCluster(OperableServers):
+class RepmgrCluster(pg.OperableServers):
     """Servers under repmgr, with or without a witness."""
 
-    _config_files = (*OperableServers._config_files, "*.conf")
+    _config_files = (*pg.OperableServers._config_files, "*.conf")
 
     @property
-    def model(self) -> OutageModel:
+    def model(self) -> sdk.OutageModel:
         """What repmgrd's settings promise."""
         return settings.outage_model(self.spec)
 
     def member(self, name: str) -> RepmgrMember:
         """Return a node or the witness."""
         return RepmgrMember(
-            PostgresServer(self.lab.hosts[name], settings.find(self.spec.version, postgres_origin(self.spec)))
+            pg.PostgresServer(
+                self.lab.hosts[name], settings.find(self.spec.version, pg.postgres_origin(self.spec))
+            )
         )
 
-    def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
+    def node_files(self, node: sdk.NodeSpec, host: sdk.Host) -> Mapping[str, bytes]:
         """Return the passwords, repmgr.conf and the server's parameters."""
         return {**super().node_files(node, host), **settings.files(self.spec, node)}
 
     # looking
 
-    async def view(self) -> ClusterView:
+    async def view(self) -> sdk.ClusterView:
         """Return what every member shows now, all asked at once. A member without its repmgrd is unhealthy."""
         looks, statuses = await asyncio.gather(self.look_at_all(), self._statuses())
         primary = self.newest_primary({name: look[0] for name, look in looks.items()})
@@ -89,11 +79,11 @@ class RepmgrCluster(OperableServers):
             nodes.append(replace(shown, state=state) if state == "unmanaged" else shown)
         for witness in settings.witnesses(self.spec):
             state = _state(statuses.get(witness.name))
-            place = (witness.address, POSTGRES_PORT, self.published(witness.name))
-            nodes.append(NodeView(witness.name, Role.MONITOR, *place, state, state == "running"))
+            place = (witness.address, pg.POSTGRES_PORT, self.published(witness.name))
+            nodes.append(sdk.NodeView(witness.name, sdk.Role.MONITOR, *place, state, state == "running"))
         missing = self.missing(nodes, primary)
         paused = any(status.paused for status in statuses.values())
-        return ClusterView(not missing, primary, tuple(nodes), missing, paused)
+        return sdk.ClusterView(not missing, primary, tuple(nodes), missing, paused)
 
     async def obstacles(self) -> Mapping[str, str]:
         """Return why repmgrd would not promote a standby."""
@@ -113,20 +103,24 @@ class RepmgrCluster(OperableServers):
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return a member's logs by name."""
         folder = self.lab.hosts[node].folder
-        return {DAEMON: folder / DAEMON_LOG, "repmgr": folder / COMMAND_LOG, "postgresql": log_file(folder)}
+        return {
+            DAEMON: folder / DAEMON_LOG,
+            "repmgr": folder / COMMAND_LOG,
+            "postgresql": pg.log_file(folder),
+        }
 
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return what process_ids can find on a member."""
-        return (DAEMON, POSTGRES)
+        return (DAEMON, "postgres")
 
     async def _statuses(self) -> dict[str, RepmgrStatus]:
         """Return the status of every member whose server answers."""
         statuses = {}
 
         async def ask(name: str) -> None:
-            with contextlib.suppress(psycopg.Error, OSError, HostError):
+            with contextlib.suppress(psycopg.Error, OSError, sdk.HostError):
                 async with await self.connect(name, database=settings.DATABASE) as connection:
-                    [row] = await views.fetch_within(connection, _STATUS, LOOK_TIMEOUT_S)
+                    [row] = await pg.fetch_within(connection, _STATUS, _STATUS_TIMEOUT_S)
                     statuses[name] = RepmgrStatus(*row)
 
         await asyncio.gather(*(ask(member.name) for member in self._members_on()))
@@ -147,16 +141,16 @@ class RepmgrCluster(OperableServers):
         await self._start(node, rejoin=self._may_rejoin(node) and not settings.rejoin_delay_s(self.spec))
 
     def _may_rejoin(self, node: str) -> bool:
-        return operator_log.allows(self.lab.folder, "rejoin", node)
+        return sdk.operator_log.allows(self.lab.folder, "rejoin", node)
 
     async def _rejoin(self, node: str, primary: str) -> None:
-        with operator_log.recording(self.lab.folder, "rejoin", node) as steps:
+        with sdk.operator_log.recording(self.lab.folder, "rejoin", node) as steps:
             steps.append(f"ran repmgr node rejoin --force-rewind to make it a standby of {primary}")
             if await self.member(node).rejoin(self.address(primary)):
                 steps.append("cloned it because the rejoin failed")
 
     async def _start(self, node: str, *, rejoin: bool) -> None:
-        if maintenance.is_out(self.lab.hosts[node]):
+        if node in await self.in_maintenance():
             return
         member = self.member(node)
         async with member.locked():
@@ -192,7 +186,7 @@ class RepmgrCluster(OperableServers):
             if any(status.primary != node for status in (await self._statuses()).values()):
                 if not member.fence_mark.exists():
                     detail = "kept the former primary stopped until it can rejoin"
-                    operator_log.record(self.lab.folder, "rejoin", node, detail)
+                    sdk.operator_log.record(self.lab.folder, "rejoin", node, detail)
                 member.fence_mark.touch()
                 return False
             await member.start_server()
@@ -202,24 +196,24 @@ class RepmgrCluster(OperableServers):
         """Return whether a node's host gets an answer from another's server over the lab's network."""
         try:
             await self.member(node).server.ask(self.address(other), "SELECT", REACH_TIMEOUT_S)
-        except (ClusterError, TimeoutError):
+        except (sdk.ClusterError, TimeoutError):
             return False
         return True
 
-    async def operate(self, say: Progress) -> None:
+    async def operate(self, say: sdk.Progress) -> None:
         """Until cancelled, take back each former primary once it can reach the other nodes and its delay is over."""
-        noticed_ns: dict[str, int] = {}
+        noticed_s: dict[str, float] = {}
         while True:
             await asyncio.sleep(OPERATOR_LOOK_S)
             view = await self.view()
             for node in view.nodes:
-                deposed = node.role is Role.PRIMARY and node.name != view.primary
+                deposed = node.role is sdk.Role.PRIMARY and node.name != view.primary
                 fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
                 if not (deposed or fenced) or not self._may_rejoin(node.name):
-                    noticed_ns.pop(node.name, None)
+                    noticed_s.pop(node.name, None)
                     continue
-                waited_s = seconds_between(noticed_ns.setdefault(node.name, now_ns()), now_ns())
-                if waited_s < settings.rejoin_delay_s(self.spec):
+                since_s = noticed_s.setdefault(node.name, time.monotonic())
+                if time.monotonic() - since_s < settings.rejoin_delay_s(self.spec):
                     continue
                 standbys = (other.name for other in view.nodes if other.lsn is not None)
                 peer = view.primary or next(standbys, None)
@@ -229,7 +223,7 @@ class RepmgrCluster(OperableServers):
                             f"the former primary {node.name} can reach {peer} again; rejoining it as a standby"
                         )
                         await self._start(node.name, rejoin=True)
-                except (ClusterError, HostError) as error:
+                except (sdk.ClusterError, sdk.HostError) as error:
                     say(f"cannot rejoin {node.name}: {error.message}")
 
     async def stop_node(self, node: str) -> None:
@@ -240,7 +234,7 @@ class RepmgrCluster(OperableServers):
     async def restart(self, node: str) -> None:
         """Restart a node's server in the role it has, while no repmgrd may take that for a failure."""
         async with self._paused():
-            with accepted():
+            with sdk.accepted():
                 await self.stop_node(node)
                 await self.start_node(node)
 
@@ -249,11 +243,11 @@ class RepmgrCluster(OperableServers):
         for name in await self._statuses():
             try:
                 async with await self.connect(
-                    name, database=settings.DATABASE, timeout_s=scaled(5)
+                    name, database=settings.DATABASE, timeout_s=sdk.scaled(5)
                 ) as connection:
                     await connection.execute("SELECT repmgr.repmgrd_pause(%s)", (on,))
             except psycopg.Error as error:
-                raise ClusterError(f"cannot pause or resume repmgrd on {name}: {error}") from error
+                raise sdk.ClusterError(f"cannot pause or resume repmgrd on {name}: {error}") from error
 
     @contextlib.asynccontextmanager
     async def _paused(self) -> AsyncIterator[None]:
@@ -270,7 +264,7 @@ class RepmgrCluster(OperableServers):
         """Move a healthy primary by the steps of ``repmgr standby switchover``, which itself needs SSH."""
         view = await self.view()
         if view.primary is None:
-            raise ClusterError(
+            raise sdk.ClusterError(
                 "cannot switch over: the cluster has no primary",
                 hint="promote a standby with `outlast failover`",
             )
@@ -279,22 +273,22 @@ class RepmgrCluster(OperableServers):
     async def failover(self, target: str | None) -> str:
         """Stop the primary if there is one and promote target, by default the standby that has replayed most."""
         view = await self.view()
-        standbys = [node for node in view.nodes if node.role is not Role.PRIMARY and node.lsn is not None]
+        standbys = [node for node in view.nodes if node.role is not sdk.Role.PRIMARY and node.lsn is not None]
         return await self._promote(view, standbys, target)
 
-    async def _promote(self, view: ClusterView, standbys: list[NodeView], target: str | None) -> str:
+    async def _promote(self, view: sdk.ClusterView, standbys: list[sdk.NodeView], target: str | None) -> str:
         if target is None:
             ranks = [(node.lsn, settings.priority(self.node(node.name)), node.name) for node in standbys]
             target = next((name for _lsn, priority, name in sorted(ranks, reverse=True) if priority), None)
         if target is not None and target == view.primary:
-            raise ClusterError(f"{target} is already the primary")
+            raise sdk.ClusterError(f"{target} is already the primary")
         if target is None or all(node.name != target for node in standbys):
-            raise ClusterError(
+            raise sdk.ClusterError(
                 f"{f'{target} is not' if target else 'no standby is'} eligible for promotion",
                 hint="check the cluster with `outlast status`",
             )
         async with self._paused():
-            with accepted():
+            with sdk.accepted():
                 if view.primary is not None:
                     await self.stop_node(view.primary)  # a fast shutdown sends its standbys all of its WAL
                 try:
@@ -305,16 +299,13 @@ class RepmgrCluster(OperableServers):
                         await self._start(view.primary, rejoin=True)
         return target
 
-    async def _follow(self, node: NodeView, primary: str) -> None:
+    async def _follow(self, node: sdk.NodeView, primary: str) -> None:
         """Have a standby or the witness follow a new primary; nothing for one that does not answer."""
-        if (
-            node.name == primary
-            or node.role is Role.PRIMARY
-            or node.state in ("unreachable", maintenance.STATE)
-        ):
+        is_away = node.state == "unreachable" or node.name in await self.in_maintenance()
+        if node.name == primary or node.role is sdk.Role.PRIMARY or is_away:
             return
         member = self.member(node.name)
-        if node.role is Role.MONITOR:
+        if node.role is sdk.Role.MONITOR:
             await member.run("witness", "register", "--force", "-d", settings.conninfo(self.address(primary)))
         else:
             upstream = settings.node_id(self.spec, self.node(primary))
@@ -324,7 +315,7 @@ class RepmgrCluster(OperableServers):
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
         """Write every member's files with these parameters and have the servers that run read them."""
-        self.spec = with_parameters(self.spec, parameters)
+        self.spec = pg.with_parameters(self.spec, parameters)
         await self._reconfigure()
 
     async def _reconfigure(self) -> None:
@@ -343,7 +334,7 @@ class RepmgrCluster(OperableServers):
             await member.start_daemon()
         await self.wait_until_streaming(node)
 
-    async def add_node(self, node: NodeSpec) -> None:
+    async def add_node(self, node: sdk.NodeSpec) -> None:
         """Make a host for a node, clone the primary to it and register it."""
         await self.join_host(node)
         await self.reseed(node.name)
@@ -354,8 +345,8 @@ class RepmgrCluster(OperableServers):
         leaver, primary = self.node(node), await self._the_primary()
         if node in self.lab.hosts:
             await self.require_standby(node, "removed", must_be_on=False)
-            if self.spec.sync != "off" and eligible(self.spec, primary) == (node,):
-                raise ClusterError(
+            if self.spec.sync != "off" and pg.eligible(self.spec, primary) == (node,):
+                raise sdk.ClusterError(
                     f"cannot remove {node}: it is the last standby, and sync={self.spec.sync} blocks writes without "
                     "a standby",
                     hint="add another standby first with `outlast add-node`",
@@ -376,11 +367,11 @@ class RepmgrCluster(OperableServers):
                 return str(error)
             return ""
 
-        await wait_for(refused, 2 * START_TIMEOUT_S, f"{node} to be unregistered on {primary}")
-        self.spec = without_node(self.spec, node, primary)
+        await sdk.wait_for(refused, 2 * START_TIMEOUT_S, f"{node} to be unregistered on {primary}")
+        self.spec = sdk.without_node(self.spec, node, primary)
         await self._reconfigure()
 
-    async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
+    async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> sdk.Host:
         """Return a standby's host. Raises ClusterError for the primary, and while there is none."""
         return self.standby_host(node, act, await self.primary(), must_be_on=must_be_on)
 
@@ -391,11 +382,11 @@ class RepmgrCluster(OperableServers):
             state = (await self.view()).node(node).state
             return "" if state == "streaming" else f"its state is {state}"
 
-        await wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to start streaming", self, [node])
+        await sdk.wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to start streaming", self, [node])
 
     async def _the_primary(self) -> str:
         if (primary := await self.primary()) is None:
-            raise ClusterError("no node accepts writes", hint="check the cluster with `outlast status`")
+            raise sdk.ClusterError("no node accepts writes", hint="check the cluster with `outlast status`")
         return primary
 
 
