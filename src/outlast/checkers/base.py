@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Protocol
+from typing import Literal, Protocol
 
 from outlast.checkers.causes.cause import Cause
 from outlast.history.history import JSON, History
@@ -24,6 +24,8 @@ class Verdict(StrEnum):
     INVALID = "invalid"
     """The run proves nothing, for example because a fault had no effect or no write was acknowledged."""
 
+
+_Obstacle = Literal["overload", "no-final-read"]
 
 _WORST_FIRST = (Verdict.FAIL, Verdict.INVALID, Verdict.UNKNOWN, Verdict.PASS)
 
@@ -59,6 +61,7 @@ class Finding:
         cause: Why the check did not pass. Only runs of a cluster have one.
         judged: False if the figure deliberately has no limit. The verdict is then ``pass``.
         omitted: How many cases the evidence leaves out, or None if the anomaly counts show that.
+        obstacle: What hindered the check, if that was an overloaded machine or the lack of a final read.
     """
 
     name: str
@@ -74,6 +77,7 @@ class Finding:
     cause: Cause | None = None
     judged: bool = True
     omitted: int | None = None
+    obstacle: _Obstacle | None = None
 
     @property
     def margin(self) -> float | None:

@@ -17,6 +17,7 @@ from typing import Final
 from outlast.checkers.causes.rules import CauseRule
 from outlast.clock import now_ns
 from outlast.clusters.service_registry import log_files
+from outlast.config.traits import TRAITS
 from outlast.history.history import FaultRecord, Said
 from outlast.systems.base import Cluster
 from outlast.units import NS_PER_S
@@ -43,13 +44,8 @@ _POSTGRESQL: Final = "postgresql"
 _OF_POSTGRESQL: Final = re.compile(r"\[\d+\] .{0,80}?\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT):  ")
 """A server that its manager has started writes into the manager's log."""
 
-_TELLING: Final = re.compile(
-    r"\b(?:WARN(?:ING)?|ERROR|FATAL|PANIC|CRITICAL)\b|exceeds maximum replication lag|not the healthiest|report_lsn|"
-    r"waiting for finding a primary|"
-    r"\b(?:promot|demot|fenc|refus|failover|leader lock|session lock|fast_forward|wait_primary|draining)",
-    re.IGNORECASE,
-)
-"""Lines that give a reason or take a step; what a manager says each round of its loop is none."""
+_NOTABLE: Final = r"\b(?:WARN(?:ING)?|ERROR|FATAL|PANIC|CRITICAL)\b|\b(?:promot|demot|fenc|refus|failover)"
+"""Notable in the log of any program. Systems add their own in ``SystemTraits.notable_log_phrases``."""
 
 _CHANGING: Final = re.compile(r"(?<![\w-])(?<!node )[0-9A-F]*\d[0-9A-F/.:]*")
 """Figures, except those that are part of a name or that number a node."""
@@ -104,6 +100,9 @@ def what_was_said(
     """
     wall_ns = time.time_ns() - now_ns()
     breaks_ns = _breaks_ns(faults)
+    # All systems' phrases apply, because an attached or as-written cluster may run any of their programs.
+    own = (re.escape(phrase) for traits in TRAITS.values() for phrase in traits.notable_log_phrases)
+    notable = re.compile("|".join((_NOTABLE, *own)), re.IGNORECASE)
     wanted: dict[str, dict[re.Pattern[str], None]] = defaultdict(dict)
     for pattern in (pattern for rule in rules for pattern in rule.patterns):
         wanted[pattern.log][pattern.match] = None
@@ -114,7 +113,7 @@ def what_was_said(
             groups = LineGroups(breaks_ns)
             for at_ns, text, is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns):
                 log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
-                if (is_timed and _TELLING.search(text)) or any(one.search(text) for one in wanted[log]):
+                if (is_timed and notable.search(text)) or any(one.search(text) for one in wanted[log]):
                     groups.add(Said(at_ns - wall_ns, member.name, log, text))
             lines = groups.lines()
             for log in {name, _POSTGRESQL}:

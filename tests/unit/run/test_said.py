@@ -47,7 +47,7 @@ def test_telling_lines_of_each_program_are_kept_once_with_their_time_and_number(
     texts = {
         "patroni": [written(at, ",123", f" {REFUSAL}")] * 3 + [written(at, ",9", " INFO: no action")],
         "postgresql": [written(at, ".250", " GMT [38] FATAL:  the database system is starting up")],
-        "pg_autoctl": [f"{at:%H:%M:%S} 17 WARN  the keeper is in state report_lsn"],
+        "pg_autoctl": [f"{at:%H:%M:%S} 17 INFO  the keeper is in state report_lsn"],
         "etcd": [f'{{"level":"warn","ts":"{at:%Y-%m-%dT%H:%M:%S}.500Z","msg":"lost leader"}}', "{no json"],
         "odd": ["2026-99-99 99:99:99 FATAL: no such day", "without a time: FATAL"],
     }
@@ -59,7 +59,7 @@ def test_telling_lines_of_each_program_are_kept_once_with_their_time_and_number(
     start = int(at.timestamp()) * NS_PER_S - wall_ns
     found = what_was_said(cluster_of(logs, monkeypatch), start - NS_PER_S // 2, start + NS_PER_S)
     assert [(said.log, said.text, said.times) for said in found] == [
-        ("pg_autoctl", "17 WARN  the keeper is in state report_lsn", 1),
+        ("pg_autoctl", "17 INFO  the keeper is in state report_lsn", 1),
         ("patroni", REFUSAL, 3),
         ("postgresql", "[38] FATAL:  the database system is starting up", 1),
         ("etcd", "WARN: lost leader", 1),

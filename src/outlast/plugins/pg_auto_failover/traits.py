@@ -7,4 +7,9 @@ from typing import Final
 
 from outlast.plugins.postgres.traits import SERVER_TRAITS
 
-TRAITS: Final = replace(SERVER_TRAITS, default_services=("monitor",), builds=("postgres", "pg_autoctl"))
+TRAITS: Final = replace(
+    SERVER_TRAITS,
+    default_services=("monitor",),
+    builds=("postgres", "pg_autoctl"),
+    notable_log_phrases=("report_lsn", "fast_forward", "wait_primary", "draining"),
+)
