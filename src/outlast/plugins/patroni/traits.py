@@ -15,4 +15,10 @@ TRAITS: Final = replace(
     has_standby_clusters=True,
     has_hostnames=True,
     adapts_sync=True,
+    notable_log_phrases=(
+        "exceeds maximum replication lag",
+        "not the healthiest",
+        "leader lock",
+        "session lock",
+    ),
 )
