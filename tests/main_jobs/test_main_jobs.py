@@ -20,7 +20,7 @@ def report_of(command, *more):
     [
         "patroni --profile fast",
         "streaming",
-        pytest.param("repmgr", marks=needs("repmgr")),
+        pytest.param("repmgr --profile fast", marks=needs("repmgr")),
         pytest.param("pgpool", marks=needs("pgpool")),
     ],
 )
@@ -45,9 +45,8 @@ def test_pg_auto_failover_keeps_the_clinics_data_through_a_failover():
 
 @pytest.mark.alone
 def test_six_nodes_agree_after_a_soak(tmp_path):
-    run = report_of(
-        f"soak --duration 60 --failover-interval 35 --validation-interval 20 --profile fast --set ports={{}} --log-dir {tmp_path}"
-    )
+    times = "--duration 60 --failover-interval 35 --validation-interval 20"
+    (run,) = report_of(f"soak {times} --profile fast --set ports={{}} --log-dir {tmp_path}")["drills"]
     assert_sound(run["checks"])
     assert [one["done"] for one in run["soak"]["failovers"]] == [True]
     assert "All nodes consistent" in "".join(path.read_text() for path in tmp_path.glob("*.*"))
@@ -70,4 +69,5 @@ def test_the_suites_of_patroni_and_raftlog_pass(command, tmp_path, monkeypatch):
 @pytest.mark.alone
 def test_a_short_assessment_tests_every_standard_failure():
     result = report_of("assess streaming --profile fast --set sync=strict --rto 60s")
-    print({k: result[k] for k in ("verdict", "ended", "summary", "not_tested", "tested")})
+    assert (result["verdict"], result["ended"]) == ("pass", "complete"), result
+    assert [one["acked_lost"] for one in result["tested"]] == [0] * 7

@@ -74,7 +74,9 @@ class HostFrozen(Fault):
         (target,) = injection.targets
         if how := await answers(cluster, target):
             return End(Ending.LEAKED, f"{target} {how}")
-        if not any(map(_is_stopped, await _programs(cluster.lab.hosts[target]))):
+        if not (programs := await _programs(cluster.lab.hosts[target])):
+            return End(Ending.RECOVERED, f"the suspended processes on {target} were killed, as by fencing")
+        if not any(map(_is_stopped, programs)):
             return End(Ending.LEAKED, f"the processes on {target} are no longer suspended")
         return None
 
