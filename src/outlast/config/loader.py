@@ -6,15 +6,16 @@ import json
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from difflib import get_close_matches
+from itertools import cycle
 from pathlib import Path as FilePath
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Final
 
 from pydantic import JsonValue
 
 from outlast.config._data_paths import anchored
 from outlast.config._imported import with_replacements
-from outlast.config._preset_members import fitted
 from outlast.config.choices import OFFLINE
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, Place, parse_document, read_document, read_text
@@ -26,6 +27,7 @@ from outlast.config.settings import scope_of
 from outlast.config.timeline_check import check_timeline
 from outlast.config.until import with_overrides_first
 from outlast.config.validate import settings_of, validate
+from outlast.config.zones import link_ends
 from outlast.errors import ConfigError
 from outlast.moved import moved_names
 from outlast.registry import Registry
@@ -41,6 +43,9 @@ NEEDS_PLACE = "the drill's cluster"
 """The place of the settings that a drill asks of its cluster."""
 
 _SUFFIXES = (".yaml", ".yml", ".json", ".toml")
+
+_GROUPS: Final = ("nodes", "dcs", "services")
+_LAYOUT: Final = ("ports", "zones", "links", "prefer_zone")
 
 
 def load_cluster(
@@ -132,7 +137,7 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
             return with_replacements(imported, _cluster(document, overrides, None), "the drill")
     document = apply_overrides(document, overrides, has_setting=ClusterSpec.has_setting, what="cluster")
     if written.place(()).file.startswith(_PRESET):
-        document = fitted(written, document)
+        document = _fitted(written, document)
     ports = document.data.get("ports")
     if isinstance(ports, dict) and "ports_if_free" not in document.data:
         shipped = [name for name in ports if document.place(("ports", name)).file.startswith(_PRESET)]
@@ -240,3 +245,46 @@ def _named(document: Document, source: str | FilePath) -> Document:
 
 if not TYPE_CHECKING:
     __getattr__ = moved_names(__name__)
+
+
+def _fitted(preset: Document, changed: Document) -> Document:
+    """Return a changed preset whose own ports and zones name only its members. The user's are left to validation."""
+    data: dict[str, Any] = dict(changed.data)
+    if preset.data.keys().isdisjoint(_LAYOUT) or all(
+        data.get(key) == preset.data.get(key) for key in _GROUPS
+    ):
+        return changed
+
+    def is_from_preset(*path: str) -> bool:
+        return changed.place(path).file == preset.place(()).file
+
+    def keep(key: str, names: set[str]) -> None:
+        if isinstance(data.get(key), dict):
+            data[key] = {
+                name: value
+                for name, value in data[key].items()
+                if name.partition("/")[0] in names or not is_from_preset(key, name)
+            }
+
+    spec = validate(
+        ClusterSpec, replace(changed, data={key: data[key] for key in data if key not in _LAYOUT})
+    )
+    keep("ports", {member.name for member in spec.members()})
+    if data.get("zones") and data["zones"] == preset.data.get("zones") and is_from_preset("zones"):
+        data["zones"] = _zones(validate(ClusterSpec, preset), spec)
+        keep("links", set(link_ends(data["zones"])))
+    return replace(changed, data=data)
+
+
+def _zones(preset: ClusterSpec, spec: ClusterSpec) -> dict[str, list[str]]:
+    """Spread each kind of member over the zones in which the preset has that kind."""
+    zones: dict[str, list[str]] = {zone: [] for zone in preset.zones}
+    zone_of = {name: zone for zone, names in preset.zones.items() for name in names}
+    for group in _GROUPS:
+        before = {one.name: zone_of[one.name] for one in getattr(preset, group) if one.name in zone_of}
+        names = [one.name for one in getattr(spec, group)]
+        kept = before if before.keys() <= set(names) else {}
+        next_zone = cycle(dict.fromkeys(before.values()))
+        for name in names if before else ():
+            zones[kept.get(name) or next(next_zone)].append(name)
+    return {zone: names for zone, names in zones.items() if names}

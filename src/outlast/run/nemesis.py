@@ -8,20 +8,24 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import random
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Final
+from typing import Final, Protocol, cast
 
 from outlast.clock import now_ns, seconds_until
-from outlast.errors import OutlastError
+from outlast.errors import ClusterError, OutlastError
 from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
+from outlast.faults.targets import resolve
 from outlast.history.history import FaultRecord
-from outlast.run._worst_timing import healthy_again, worst_moment
+from outlast.pace import unscaled
 from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.base import Cluster, HasPrimary
+from outlast.systems.registry import system
+from outlast.systems.wait import wait_for
 from outlast.units import NS_PER_S
 
 FAILOVER_GRACE_S: Final = 15.0
@@ -30,6 +34,10 @@ AIM_NS: Final = 150_000_000
 """How long before its time a step looks for its targets, so that the look does not delay the injection."""
 
 Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
+
+_ROUND_S: Final = 0.3
+"""From the manager's probe of its server until it has renewed its key."""
+_HEALTH_POLL_S: Final = 1.0
 
 
 class Nemesis(Injections):
@@ -162,11 +170,11 @@ class Nemesis(Injections):
         await asyncio.sleep(seconds_until(aimed_ns))
         if place:
             await asyncio.wait(self._tasks[:place])
-            await healthy_again(self._cluster)
+            await _healthy_again(self._cluster)
             if resumed:
                 await resumed()
         if step.worst_timing:
-            await worst_moment(
+            await _worst_moment(
                 self._cluster, step.on, step_rng(self._seed, place), self._say, is_first=not place
             )
         return now_ns() - aimed_ns
@@ -200,3 +208,38 @@ def _repeats(step: PlannedInjection, earlier: PlannedInjection) -> bool:
     """Whether step is the same fault on the same target, planned for after the earlier one has been healed."""
     is_same = (step.fault, step.on) == (earlier.fault, earlier.on)
     return is_same and not isinstance(earlier.heal, str) and earlier.at_s + earlier.heal < step.at_s
+
+
+class _WatchesQueries(Protocol):
+    async def _next_change(self, node: str, query: str, timeout_s: float) -> bool: ...
+
+
+async def _healthy_again(cluster: Cluster) -> None:
+    """Wait for at most one failover time. After that, the next step meets the cluster as it is."""
+
+    async def unhealthy() -> str:
+        await asyncio.sleep(_HEALTH_POLL_S)
+        view = await cluster.view()
+        is_protected = cluster.spec.sync == "off" or any(
+            node.sync in ("sync", "quorum") for node in view.nodes
+        )
+        return view.missing or "no standby is synchronous" * (not is_protected)
+
+    with contextlib.suppress(ClusterError):
+        await wait_for(unhealthy, unscaled(cluster.model.outage_s), "a healthy cluster")
+
+
+async def _worst_moment(
+    cluster: Cluster, on: str, rng: random.Random, say: Callable[[str], None], *, is_first: bool
+) -> None:
+    """Wait until a fault takes longest to detect. After an earlier step, the manager gets one more round."""
+    timeout_s, query = cluster.model.outage_s, system(cluster.spec.system)._loop_query(cluster.spec)
+    with contextlib.suppress(ClusterError):  # there is no such target, which the injection reports
+        nodes = {node.name for node in cluster.spec.nodes}
+        targets = [name for name in await resolve(on, cluster, rng) if name in nodes]
+        node = (targets or await resolve("primary", cluster, rng))[0]
+        for _ in range(1 if is_first else 2):
+            if not await cast("_WatchesQueries", cluster)._next_change(node, query, timeout_s):
+                say(f"the manager's loop is not visible on {node}, so the downtime may not be the longest")
+                return
+            await asyncio.sleep(_ROUND_S)

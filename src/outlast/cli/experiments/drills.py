@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -13,7 +15,6 @@ import click
 from outlast.checkers.base import worst
 from outlast.cli._differences import accept_option
 from outlast.cli.console import ERR, OUT, Reporter
-from outlast.cli.experiments._own_program import DrillCommand, given_program, program_overrides
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
@@ -67,6 +68,58 @@ from outlast.workloads._programs import RunsProgram
 
 ALERTS: Final = "alerts"
 
+_PROGRAM: Final = "outlast.program"
+
+
+class _DrillCommand(click.Command):
+    """Takes the arguments after ``--`` as a program, unless they are the names of drills."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Set the program aside."""
+        if "--" in args:
+            own, program = args[: args.index("--")], args[args.index("--") + 1 :]
+            names = self.make_parser(ctx).parse_args(list(own))[0].get("names")
+            has_names = isinstance(names, tuple | list) and names
+            if has_names and program and (shutil.which(program[0]) or not all(map(_is_drill, program))):
+                ctx.meta[_PROGRAM], args = program, own
+        return super().parse_args(ctx, args)
+
+
+def _is_drill(name: str) -> bool:
+    try:
+        return "timeline" in drill_document(name).data
+    except (ConfigError, OSError):
+        return False
+
+
+def _given_program() -> list[str]:
+    """Return the program of the current command line, or []."""
+    context = click.get_current_context(silent=True)
+    return list(context.meta.get(_PROGRAM, ())) if context else []
+
+
+def _program_overrides(name: str, program: Sequence[str], setup: Sequence[str]) -> list[str]:
+    """Return the settings that make a drill run the program. A drill that has a program keeps its other settings."""
+    if not program:
+        if setup:
+            raise ConfigError("requires a program", key="--setup", hint="add -- PROGRAM [ARGS…] at the end")
+        return []
+    settings: dict[str, object] = {}
+    written = None if name == BY_HAND else drill_document(name).data.get("workload")
+    if not isinstance(written, dict) or not written.get("command"):
+        # With her PATH unchanged, "python" is the one that her shell would run.
+        env = {"PATH": "$PATH"} if shutil.which(program[0]) else {}
+        replaced = written.get("pgbench") if isinstance(written, dict) else None
+        given = replaced if isinstance(replaced, dict) else {}
+        kept = {
+            key: given[key] for key in ("setup", "start_timeout", "stored_ids", "invariants") if key in given
+        }
+        settings["workload"] = {"command": {"env": env, **kept}}
+    settings["workload.command.argv"] = list(program)
+    if setup:
+        settings["workload.command.setup"] = [["sh", "-c", command] for command in setup]
+    return [f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in settings.items()]
+
 
 @dataclass(frozen=True, slots=True)
 class DrillOptions(RunOptions):
@@ -92,7 +145,7 @@ def _receive_files(_context: click.Context, _option: click.Parameter, file: str 
         receive(Path(file))
 
 
-@click.command(cls=DrillCommand)
+@click.command(cls=_DrillCommand)
 @click.argument("names", nargs=-1, required=True, metavar="NAME|FILE… [-- PROGRAM…]")
 @click.option(
     "--packed",
@@ -169,7 +222,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
         raise ConfigError(f"cannot be used with --dry-run or the {ALERTS} drill", key="--html")
     inputs = [name for name in (*names, options.system or "") if os.path.lexists(name)]
     _check_outputs(inputs, options.html_file, options.junit_file)
-    program = given_program()
+    program = _given_program()
     if (program or options.setup) and any(name == ALERTS or format_of(name) for name in names):
         raise ConfigError(f"the {ALERTS} drill and test specifications cannot run your program")
     if suffix := next(filter(None, map(format_of, names)), None):
@@ -186,7 +239,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     if options.rules_file is not None:
         raise ConfigError(f"can be used only with the {ALERTS} drill", key="--alerts")
     planned = [
-        plan(name, options, [*program_overrides(name, program, options.setup), *overrides]) for name in names
+        plan(name, options, [*_program_overrides(name, program, options.setup), *overrides]) for name in names
     ]
     reports, stores = [], []
     for name, (ready, spec) in zip(names, planned, strict=True):
@@ -286,7 +339,7 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
         planned, _spec = plan(
             name,
             replace(options, lab=cluster.lab.name),
-            [*program_overrides(name, given_program(), options.setup), *overrides],
+            [*_program_overrides(name, _given_program(), options.setup), *overrides],
         )
         lines += await dry_run(cluster, planned.plan, options.seed)
     if options.as_json:

@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import json
 import math
+import os
 import shutil
+import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import redacted_value, secrets_in
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.lifecycle import check_spec, provide_programs
 from outlast.clusters.lookup import lab_folder
 from outlast.config import ClusterSpec, load_cluster
-from outlast.config.writing import written
+from outlast.config.document import read_document
+from outlast.config.writing import written, written_drill
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
-from outlast.experiments.assess._cluster import described, on_free_ports
-from outlast.experiments.assess._drill_files import DrillFiles
 from outlast.experiments.assess._fix import cannot_start, obsolete, rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
-from outlast.experiments.assess._patch import CORRECTIONS, PatchWriter
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
     FailureCase,
@@ -56,6 +59,8 @@ WIND_DOWN_S: Final = 5.0
 WIND_DOWN_SHARE: Final = 0.025
 WIND_DOWN_MAX_S: Final = 15.0
 _POLL_S: Final = 0.5
+
+_CORRECTIONS: Final = {_REVIEW_KEY: "corrected"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,7 +98,7 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
         UnavailableError: A program is missing and may not be fetched.
     """
     before_ns = now_ns()
-    check_spec(spec := on_free_ports(request.spec))
+    check_spec(spec := _on_free_ports(request.spec))
     build_folders(spec)  # raises for a --bin that does not exist
     await provide_programs(spec, lab_folder("assess"), progress)
     return replace(request, started_ns=request.started_ns + now_ns() - before_ns)
@@ -109,7 +114,7 @@ class Assessor:
 
     def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
         self._request, self._progress = request, progress
-        self._spec = spec = system(request.spec.system)._unrepaired(on_free_ports(request.spec))
+        self._spec = spec = system(request.spec.system)._unrepaired(_on_free_ports(request.spec))
         self._started = timestamp()
         self._estimates = Estimates(OVERHEAD_S + system(spec.system)._extra_start_s)
         self._cases: list[FailureCase] = []
@@ -121,8 +126,8 @@ class Assessor:
         self._proposals = suspects.Proposals(not_tested=[UntestedItem(suspects.WHAT, unsimulated)])
         self._activity = ""
         self._store = Path()
-        self._files = DrillFiles(self._store)
-        self._patches = PatchWriter(request.changes)
+        self._files = _DrillFiles(self._store)
+        self._patches = _PatchWriter(request.changes)
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
         check_spec(spec)
         for failure in system(spec.system).failures(spec):
@@ -138,8 +143,8 @@ class Assessor:
             )
         self._review = (system(spec.system)._review(spec) or ()) if request.review is None else request.review
         self._has_errors = any(one.severity == "error" for one in self._review)
-        if self._has_errors and isinstance(self._cases[0].trial_with(CORRECTIONS), Trial):
-            self._cases[0]._corrections = CORRECTIONS
+        if self._has_errors and isinstance(self._cases[0].trial_with(_CORRECTIONS), Trial):
+            self._cases[0]._corrections = _CORRECTIONS
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(
@@ -157,7 +162,7 @@ class Assessor:
             labs: Runs drills, and stores them below ``store / "runs"``.
             simulations: Runs the batches of the simulation.
         """
-        self._store, self._files = store, DrillFiles(store)
+        self._store, self._files = store, _DrillFiles(store)
         with in_use(store):
             try:
                 return await self._run(store, labs, simulations)
@@ -367,7 +372,7 @@ class Assessor:
             verdict="fail" if self._has_errors else verdict,
             review=self._review,
             tested_with_fix=result.tested_of(fixed) if recommendation else (),
-            cluster=described(spec),
+            cluster=_described(spec),
             store=str(self._store),
             replay=request.replay,
             simulated=self._proposals.effort,
@@ -432,3 +437,103 @@ async def _ended(tasks: set[asyncio.Task[None]]) -> None:
     except asyncio.CancelledError:
         await asyncio.wait(tasks)
         raise
+
+
+def _on_free_ports(spec: ClusterSpec) -> ClusterSpec:
+    """Return the cluster without its pinned ports, which labs that run side by side cannot share."""
+    return replace(
+        spec,
+        nodes=tuple(replace(node, port=None) for node in spec.nodes),
+        dcs=tuple(replace(member, port=None) for member in spec.dcs),
+        services=tuple(replace(service, port=None) for service in spec.services),
+        ports={},
+        ports_if_free=(),
+    )
+
+
+def _described(spec: ClusterSpec) -> str:
+    """Return the cluster in one line."""
+    versions = system(spec.system).installed_versions(spec)
+    programs = ", ".join(f"{name} {version}" for name, version in versions.items())
+    parts = [
+        f"{spec.system} ({programs})" if programs else spec.system,
+        f"{len(spec.nodes)} node{'s' * (len(spec.nodes) != 1)}",
+        f"sync={spec.sync}",
+        *(["watchdog"] if spec.watchdog else []),
+    ]
+    return f"{spec.name}: {', '.join(parts)}"
+
+
+class _DrillFiles:
+    """Writes them to an assessment's directory. They hold secrets until ``remove_secrets``."""
+
+    def __init__(self, store: Path) -> None:
+        self._store = store
+        self._count = 0
+        self._packed: dict[tuple[str, ...], list[str]] = {}
+        self._opened = contextlib.ExitStack()
+
+    def write(self, trial: Trial) -> None:
+        """Store a trial's drill with its cluster, so that the file alone reproduces the run."""
+        if trial.file:
+            return
+        experiment = trial.experiment
+        self._count += 1
+        name = f"{self._count:02}-{experiment.drill.name}{'-remedy' if trial.settings else ''}.yaml"
+        file = self._store / "drills" / name
+        file.write_text(written_drill(experiment.drill, experiment.spec))
+        trial.file = str(file)
+
+    def packed_option(self, trial: Trial) -> list[str]:
+        """Return the arguments that give a run the user's files, on any machine. Raises ConfigError."""
+        if (key := setting_texts(trial.settings)) not in self._packed:
+            spec, option = trial.experiment.spec, []
+            if content := system(spec.system)._packed(spec):
+                # It holds passwords. A file without a name cannot be left behind, even by SIGKILL.
+                file = self._opened.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
+                file.write(content)
+                file.flush()
+                option = ["--packed", f"/proc/{os.getpid()}/fd/{file.fileno()}"]
+            self._packed[key] = option
+        return self._packed[key]
+
+    def remove_secrets(self) -> None:
+        """Delete the copies of the user's files, and rewrite the cluster and the drills without their secrets."""
+        self._opened.close()
+        for path in (*self._store.glob("*.yaml"), *self._store.glob("drills/*.yaml")):
+            with contextlib.suppress(ConfigError, OSError):
+                if secrets_in(document := read_document(path).data):
+                    path.write_text(json.dumps(redacted_value(document), indent=2))
+
+
+class _PatchWriter:
+    """changes: returns how to apply settings. It is slow, so it is asked once for each."""
+
+    def __init__(self, changes: Callable[[Settings], tuple[ConfigChange, ...]]) -> None:
+        self._changes = changes
+        self._known: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
+
+    def completed(self, assessment: Assessment) -> Assessment:
+        """Return the assessment with its diffs and steps."""
+        findings = tuple(replace(one, remedy=self._with_changes(one.remedy)) for one in assessment.findings)
+        return replace(
+            assessment, findings=findings, recommendation=self._with_changes(assessment.recommendation)
+        )
+
+    def stored(self, assessment: Assessment) -> Assessment:
+        """Return it completed, and write the patch into its directory."""
+        assessment, file = self.completed(assessment), Path(assessment.store, "fix.patch")
+        if not assessment.recommendation or not (
+            patch := "".join(one.diff for one in assessment.recommendation.changes)
+        ):
+            return assessment
+        file.write_bytes(patch.encode())
+        return replace(assessment, patch_file=str(file))
+
+    def _with_changes(self, remedy: TriedRemedy | None) -> TriedRemedy | None:
+        if remedy is None:
+            return None
+        settings = {**remedy.settings, **(_CORRECTIONS if remedy.corrects_review else {})}
+        if (key := setting_texts(settings)) not in self._known:
+            self._known[key] = self._changes(settings)
+        return replace(remedy, changes=self._known[key])
