@@ -14,7 +14,16 @@ from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems._sealed_hosts import SHUTDOWN_S, HasSealedHosts
-from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
+from outlast.systems.base import (
+    Cluster,
+    ClusterView,
+    HasLogs,
+    Killable,
+    NodeView,
+    Progress,
+    Role,
+    _SkippedStep,
+)
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Refreshable, Service
 from outlast.systems.wait import wait_for
@@ -80,7 +89,7 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
     # One after another: a service may lead through an earlier one.
     for service in cluster.spec.services:
         if reason := absence_reason(cluster.spec, service):
-            progress(f"skipping {service.name}: {reason}")
+            progress(_SkippedStep(f"skipping {service.name}: {reason}"))
             continue
         if (kind := find_service(service.kind)) is None:
             continue

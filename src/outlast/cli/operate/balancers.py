@@ -33,7 +33,7 @@ from outlast.errors import ConfigError
 from outlast.hosts.runtimes import DOCKER, NETNS, RUNTIMES, no_containers
 from outlast.hosts.state import state_folder
 from outlast.report.literal import literal_text
-from outlast.systems.base import Cluster, ClusterView, Progress, Role
+from outlast.systems.base import Cluster, ClusterView, Progress, Role, _SkippedStep
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -305,7 +305,7 @@ def _which(described: BalancerCluster, specs: Sequence[ClusterSpec], balancer: s
 
 def _teller(verbose: bool) -> Progress:
     def tell(message: str) -> None:
-        if verbose or message.startswith(("left out", "skipping")):
+        if verbose or isinstance(message, _SkippedStep):
             ERR.print(literal_text(f"   {message}"))
 
     return tell

@@ -5,22 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Container
 
+from outlast.config.formats._env_syntax import DOUBLE_QUOTED, ESCAPES, env_entries
 from outlast.config.formats.templates import placeholder_on_line, unfilled
 from outlast.errors import ConfigError
 
-_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(?P<key>[A-Za-z_][A-Za-z0-9_.-]*)\s*=(?P<value>.*)", re.DOTALL)
 _VALUE = re.compile(
-    r"""\s*(?:'(?P<single>[^']*)'           # as it stands
-        |"(?P<double>(?:[^"\\]|\\.)*)"      # with escapes
+    rf"""\s*(?:'(?P<single>[^']*)'           # as it stands
+        |{DOUBLE_QUOTED}                     # with escapes
         |(?P<bare>(?!(?<=\s)\#)[^\s'"](?:.*?\S)??)?  # up to a blank before a comment, or the end
         )\s*(?:(?<=\s)\#.*)?""",
     re.VERBOSE | re.DOTALL,
 )
-_QUOTED_LINES = re.compile(
-    r"""[ \t]*(?:'[^']*+'|"(?:[^"\\]|\\.)*+")[ \t\r]*(?:#[^\n]*)?$""", re.DOTALL | re.MULTILINE
-)
-_ESCAPE = re.compile(r"\\(.)", re.DOTALL)
-_ESCAPED = {"n": "\n", "t": "\t", "r": "\r"}
 
 
 def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> dict[str, tuple[str, int]]:
@@ -33,29 +28,25 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
             program, so it may repeat, and its quoted value may span lines.
     """
     values: dict[str, tuple[str, int]] = {}
-    end = skip_to = 0
-    for number, line in enumerate(text.split("\n"), start=1):
-        start, end = end, end + len(line) + 1
-        if start < skip_to:
-            continue
-        line = line.removesuffix("\r")
-        if not line.strip() or line.lstrip().startswith("#"):
-            continue
-        assignment = _ASSIGNMENT.fullmatch(line)
-        if assignment is None:
+    for number, line, key, rest, _, _ in env_entries(
+        text,
+        blank=r"\s",
+        key="[A-Za-z_][A-Za-z0-9_.-]*",
+        separator="=",
+        in_single="[^']",
+        after_quote=r"[ \t\r]*(?:#[^\n]*)?$",
+    ):
+        if key is None or rest is None:
             if placeholder := placeholder_on_line(line, 1):
                 raise unfilled(placeholder, file=file, line=number)
             hint = "write one KEY=value per line"
             raise ConfigError("invalid assignment", file=file, line=number, hint=hint)
-        key = assignment["key"]
         if wanted is not None and key not in wanted:
             values.setdefault(key, ("", number))
-            quoted = _QUOTED_LINES.match(text, start + assignment.start("value"))
-            skip_to = quoted.end() if quoted else 0
             continue
         if key in values:
             raise ConfigError(f"already set on line {values[key][1]}", file=file, key=key, line=number)
-        values[key] = (_value(assignment["value"], file, key, number), number)
+        values[key] = (_value(rest.removesuffix("\r"), file, key, number), number)
     return values
 
 
@@ -66,7 +57,7 @@ def _value(text: str, file: str, key: str, line: int) -> str:
         raise ConfigError("cannot parse the value", file=file, key=key, line=line, hint=hint)
     value = match["single"]
     if match["double"] is not None:
-        value = _ESCAPE.sub(lambda escape: _ESCAPED.get(escape[1], escape[1]), match["double"])
+        value = re.sub(r"\\(.)", lambda escape: ESCAPES.get(escape[1], escape[1]), match["double"])
     value = value if value is not None else match["bare"] or ""
     if any(ord(character) < 32 for character in value):
         raise ConfigError("the value contains a control character", file=file, key=key, line=line)

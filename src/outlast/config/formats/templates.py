@@ -24,6 +24,10 @@ ANY_PLACEHOLDER: Final = re.compile(
 _RENDER: Final = "use the rendered file (from the server, or from helm template), or fill in the value"
 
 
+class _UnrenderedError(ConfigError):
+    """A file holds a placeholder where a value should be."""
+
+
 def placeholder_in(value: object) -> str | None:
     """Return the first placeholder in a value, or None if it has none or is not text."""
     match = _PLACEHOLDER.search(value) if isinstance(value, str) else None
@@ -55,6 +59,6 @@ def unfilled(placeholder: str, *, file: str, line: int | None, key: str | None =
     shown = placeholder if is_plain else f"{placeholder[:2]} … {placeholder[-2:]}"
     if marked := MARKED_NAME.fullmatch(placeholder):
         shown = f"{marked[1]}…{marked[1]}"
-    return ConfigError(
+    return _UnrenderedError(
         f"{shown} is an unrendered template placeholder", file=file, line=line, key=key, hint=_RENDER
     )

@@ -34,8 +34,9 @@ _SSH: Final = (
     "-oStrictHostKeyChecking=yes",
     "-oClearAllForwardings=yes",
 )
+_OLD_PYTHON: Final = "needs Python 3.9"
 _BOOT: Final = (
-    "import sys;sys.version_info<(3,9) and sys.exit('needs Python 3.9');exec(sys.stdin.buffer.read({}))"
+    f"import sys;sys.version_info<(3,9) and sys.exit('{_OLD_PYTHON}');exec(sys.stdin.buffer.read({{}}))"
 )
 
 

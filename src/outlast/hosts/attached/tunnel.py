@@ -13,13 +13,22 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts.attached import relay
-from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, MachineAccess
+from outlast.hosts.attached.transport import _OLD_PYTHON, ANSWER_TIMEOUT_S, MachineAccess
 from outlast.pace import scaled
 
 PING_S: Final = 0.25
 STALL_S: Final = 1.5
 """A tunnel that is silent for longer may have made an outage that the cluster did not."""
 LOST_S: Final = 5.0
+
+
+class _NoRelayError(HostError):
+    """The relay did not start. output: of the far end. lacks_python: its Python is too old, or cannot start."""
+
+    def __init__(self, name: str, output: str) -> None:
+        super().__init__(f"{name}: the relay did not start: {output}")
+        self.output = output
+        self.lacks_python = _OLD_PYTHON in output or "Fatal Python error" in output
 
 
 class Tunnel:
@@ -59,7 +68,7 @@ class Tunnel:
         with contextlib.suppress(ProcessLookupError):
             process.kill()
         await process.wait()
-        raise HostError(f"{name}: the relay did not start: {' '.join(said.decode(errors='replace').split())}")
+        raise _NoRelayError(name, " ".join(said.decode(errors="replace").split()))
 
     @property
     def is_lost(self) -> bool:

@@ -43,7 +43,8 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         _sync(cluster.sync),
         await _leader(cluster, found),
         _failover(found, mine, refused),
-        *_remarks(found.remarks, [one.place for one in seen if one.survey is None]),
+        # Unreachable servers have a check of their own, above.
+        *_remarks(describe(found.asked, [one for one in seen if one.survey], None).remarks),
         *await asyncio.gather(*(_machine(cluster, node.name) for node in cluster.attached.nodes if node.via)),
     ]
 
@@ -147,10 +148,7 @@ def _failover(found: ForeignCluster, nodes: Iterable[NodeView], refused: Collect
     )
 
 
-def _remarks(remarks: Iterable[str], unreachable: Iterable[str]) -> list[Diagnosis]:
-    """Leave out the remarks about unreachable servers, which have a check of their own."""
-    prefixes = tuple(f"{place} " for place in unreachable)
-    told = [remark for remark in remarks if not remark.startswith(prefixes)]
-    return [Diagnosis("settings", CheckState.NOTE, remark) for remark in told] or [
+def _remarks(remarks: Iterable[str]) -> list[Diagnosis]:
+    return [Diagnosis("settings", CheckState.NOTE, remark) for remark in remarks] or [
         Diagnosis("settings", CheckState.OK, "no problems found")
     ]

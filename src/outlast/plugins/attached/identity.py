@@ -20,7 +20,7 @@ from outlast.errors import UnavailableError
 from outlast.pace import scaled
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast.plugins.postgres.servers.views import IS_STANDBY, SLOT_NAMES, SYSTEM_ID, Connection, fetch_within
 
 _SAME_START_S: Final = 0.002
 """Some programs report a start time in milliseconds."""
@@ -77,12 +77,12 @@ async def identify(dsn: str) -> ServerIdentity:
         prepare_threshold=None,
     )
     async with connection:
-        slots = await _value(connection, "SELECT array(SELECT slot_name::text FROM pg_replication_slots)")
+        slots = await _value(connection, f"SELECT array({SLOT_NAMES})")
         return ServerIdentity(
-            await _value(connection, "SELECT system_identifier::text FROM pg_control_system()") or "",
+            await _value(connection, SYSTEM_ID) or "",
             await _value(connection, "SELECT current_setting('cluster_name')") or "",
             await _value(connection, "SELECT pg_postmaster_start_time()"),
-            bool(await _value(connection, "SELECT pg_is_in_recovery()")),
+            bool(await _value(connection, IS_STANDBY)),
             frozenset(slots or ()),
             slots is not None,
         )

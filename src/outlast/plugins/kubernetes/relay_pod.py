@@ -12,7 +12,7 @@ from typing import Final
 
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts.attached.transport import MachineAccess
-from outlast.hosts.attached.tunnel import Tunnel
+from outlast.hosts.attached.tunnel import Tunnel, _NoRelayError
 from outlast.pace import scaled
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
@@ -195,12 +195,13 @@ class RelayPod:
         try:
             self.tunnel = await Tunnel.open(f"the relay pod {self.name}", access)
         except HostError as error:
-            refusal = self._kubectl.error(("exec", self.name), error.message.rpartition("did not start: ")[2])
+            output, lacks_python = error.message, False
+            if isinstance(error, _NoRelayError):
+                output, lacks_python = error.output, error.lacks_python
+            refusal = self._kubectl.error(("exec", self.name), output)
             if refusal.failure is not KubectlFailure.OTHER:
                 raise refusal from error
-            raise RelayStartError(
-                error.message, hint=_IMAGE_HINT, lacks_python="Python" in error.message
-            ) from error
+            raise RelayStartError(error.message, hint=_IMAGE_HINT, lacks_python=lacks_python) from error
 
 
 async def delete_ended_relays(kubectl: Kubectl) -> None:

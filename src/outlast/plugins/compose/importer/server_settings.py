@@ -61,11 +61,13 @@ def take_server_settings(cluster: ContainerCluster, draft: Draft) -> None:
             draft.warn(
                 theirs.at,
                 f"only the standby {container.name} sets {NAMES}, so {_ASYNCHRONOUS}",
+                about_sync=True,
             )
     if names is not None and ("$" in names or names.unset):
         draft.warn(
             names.at,
             f"{NAMES} depends on a variable that is not set; specify the mode with --set sync=MODE",
+            about_sync=True,
         )
         draft.unknown(Fact.SYNC, "depends on a variable that is not set", names.at)
     known = {
@@ -84,6 +86,7 @@ def take_server_settings(cluster: ContainerCluster, draft: Draft) -> None:
                 draft.warn(
                     value.at,
                     f"{key} is not applied, so {_ASYNCHRONOUS}",
+                    about_sync=True,
                 )
     lines = {name: Assignment(value.at, "", name, str(value)) for name, value in known.items()}
     take_server_lines(draft, lines)
@@ -124,7 +127,9 @@ def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
     for fact in facts:
         draft.unknown(fact, f"may be set in {where}", at)
     draft.warn(
-        at, f"{' and '.join(facts)} may be set in {where}; import that configuration too, or use --set"
+        at,
+        f"{' and '.join(facts)} may be set in {where}; import that configuration too, or use --set",
+        about_sync=Fact.SYNC in facts,
     )
     return True
 
@@ -195,6 +200,7 @@ def _configuration_files(container: Container, named: str | None, draft: Draft) 
                 file.origin.at,
                 f"{file.target} sets {NAMES}, but the server does not appear to read that file; if it does, import "
                 "the file too",
+                about_sync=True,
             )
         else:
             draft.leave_out(file.origin.at, f"the server does not appear to read {file.target}")
@@ -242,6 +248,7 @@ def _from_scripts(container: Container, draft: Draft, options: Mapping[str, Text
                         at,
                         f"a script decides at run time whether to set {NAMES}; check the imported sync mode, and "
                         "correct it with --set if necessary",
+                        about_sync=True,
                     )
                     value = value or found.get(NAMES, value)
                 found[match["name"]] = value
@@ -250,6 +257,7 @@ def _from_scripts(container: Container, draft: Draft, options: Mapping[str, Text
                 mentioned,
                 f"a script may set {NAMES} in a way that Outlast cannot evaluate; specify the mode with --set "
                 "sync=MODE",
+                about_sync=True,
             )
             draft.unknown(Fact.SYNC, "set by a script", mentioned)
     return found

@@ -30,7 +30,7 @@ def warn_of_sync_mentions(containers: Sequence[Container], draft: Draft) -> None
     if stated_sync(draft).get("sync", "off") not in ("off", False):
         return
     handled = {(note.at.file, note.at.line) for note in draft.notes}
-    warned = {warning.at.file for warning in draft.warnings if warning.at and "sync" in warning.text}
+    warned = {warning.at.file for warning in draft.warnings if warning.at and warning.about_sync}
     for container in containers:
         for at in _mentions(container):
             if at.file not in warned and (at.file, at.line) not in handled:

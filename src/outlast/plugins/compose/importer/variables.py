@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.document import read_text
+from outlast.config.formats._env_syntax import ESCAPES, env_entries
 from outlast.config.formats.base import DEPTH_MAX
 from outlast.config.importers.base import At, is_secret
 
@@ -24,12 +25,7 @@ TEXT_MAX: Final = 1 << 20
 
 _NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _OPERATOR: Final = re.compile(r":?[-?+]")
-_ENTRY: Final = re.compile(
-    r"""^[ \t]*(?:export[ \t]+)?(?P<key>[\w.\[\]-]+)[ \t]*
-    (?:[=:][ \t]*(?:'(?P<single>(?:[^'\\]|\\.)*)'|"(?P<double>(?:[^"\\]|\\.)*)"|(?P<bare>[^\n]*))|$)""",
-    re.MULTILINE | re.VERBOSE | re.DOTALL,
-)
-_ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r", "$": "$$", '"': '"', "\\": "\\"}
+_ESCAPES: Final = {**ESCAPES, "$": "$$", '"': '"', "\\": "\\"}
 _HIDES: Final = ContextVar("hides_passwords", default=True)
 
 
@@ -130,20 +126,25 @@ def read_env_file(path: Path, known: Mapping[str, str], *, raw: bool = False) ->
     """
     content = read_text(path).replace("\r\n", "\n")
     found: dict[str, Text] = {}
-    for entry in _ENTRY.finditer(content):
-        key = entry["key"]
-        at = At(str(path), content.count("\n", 0, entry.start()) + 1, key)
+    for entry in env_entries(
+        content, blank=r"[ \t]", key=r"[\w.\[\]-]+", separator="[=:]", in_single=r"[^'\\]|\\."
+    ):
+        if (key := entry.key) is None:
+            continue
+        at = At(str(path), entry.line, key)
         if raw:
-            found[key] = Text(entry[0].partition("=")[2], at)
+            found[key] = Text(entry.text.partition("=")[2], at)
         elif _is_hidden(key):
             found[key] = Text(HIDDEN, at)
-        elif entry["single"] is not None:
-            found[key] = Text(entry["single"].replace("\\'", "'"), at)
-        elif entry["double"] is not None:
-            value = re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[0]), entry["double"])
+        elif entry.single is not None:
+            found[key] = Text(entry.single.replace("\\'", "'"), at)
+        elif entry.double is not None:
+            value = re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[0]), entry.double)
             found[key] = interpolate(value, at, {**found, **known})
-        elif entry["bare"] is not None:
-            found[key] = interpolate(entry["bare"].partition(" #")[0].strip(), at, {**found, **known})
+        elif entry.rest is not None:
+            found[key] = interpolate(
+                entry.rest.lstrip(" \t").partition(" #")[0].strip(), at, {**found, **known}
+            )
         elif key in known:
             found[key] = Text(known[key], at)
     return found

@@ -246,6 +246,7 @@ class Settings:
                     variable.at,
                     f"{name} was not imported because it belongs to another Ansible role; if it affects synchronous "
                     "mode or timeouts, also import the output of patronictl show-config",
+                    about_sync=True,
                 )
             elif name not in self._used:
                 secret = "the lab generates its own passwords and keys"

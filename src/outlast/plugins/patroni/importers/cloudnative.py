@@ -150,6 +150,7 @@ def _take_synchronous(walk: Walk, *path: str) -> None:
             walk.draft.warn(
                 walk.at(*path, key),
                 f"{key} is ignored: in the lab, every node can be a synchronous standby and external servers cannot",
+                about_sync=True,
             )
 
 

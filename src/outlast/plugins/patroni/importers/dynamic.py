@@ -90,7 +90,11 @@ def defaults(draft: Draft) -> None:
 def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
     name = _FORMER.get(key, key)
     if is_template(value):
-        draft.warn(at, f"{shown(value)} is an unfilled template; add --set patroni.{name}=VALUE")
+        draft.warn(
+            at,
+            f"{shown(value)} is an unfilled template; add --set patroni.{name}=VALUE",
+            about_sync="sync" in name,
+        )
     elif key in _SWITCHES:
         draft.take(at, ("patroni", key), bool(parse_bool(value)))
     elif key == "ignore_slots":
@@ -121,6 +125,7 @@ def _sync(walk: Walk, *path: str) -> None:
             draft.warn(
                 at,
                 f"{shown(value)} is an unfilled template; replace it with a value, or add --set sync=MODE",
+                about_sync=True,
             )
         elif key != "synchronous_node_count" and parse_bool(value) is None and not _is_quorum(key, value):
             draft.warn(
@@ -139,6 +144,7 @@ def _sync(walk: Walk, *path: str) -> None:
             draft.warn(
                 at,
                 "synchronous_node_count is 0, so commits do not wait for a standby and the lab uses sync=off",
+                about_sync=True,
             )
             take_sync(draft, at, "off")
         else:

@@ -283,7 +283,9 @@ def _patroni(settings: Settings, file: str) -> None:
         for key, default in (("synchronous_mode_strict", "off"), ("synchronous_node_count", "1")):
             if (stated := values.get((*_DCS, key))) and shown(switch(stated.value)) != default:
                 draft.warn(
-                    stated.at, f"{key} is ignored because synchronous_mode is not set in the same place"
+                    stated.at,
+                    f"{key} is ignored because synchronous_mode is not set in the same place",
+                    about_sync=True,
                 )
     walk = RenderedWalk(values, draft, file)
     dynamic(walk, *_DCS, local=walk.mapping("postgresql"))

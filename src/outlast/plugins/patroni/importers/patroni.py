@@ -237,6 +237,7 @@ def _misplaced(walk: Walk) -> None:
                 walk.at(*path, ignored[0]),
                 f"Patroni ignores {names} in this section, and so does the lab; move the configuration to "
                 "bootstrap.dcs",
+                about_sync="sync" in names,
                 harmless=True,
             )
     for path in (

@@ -129,7 +129,9 @@ def _options(walk: Walk, path: Path, precedence: int) -> None:
             draft.leave_out(at, "Patroni reads this setting only from the DCS", harmless=True)
         elif is_template(value):
             draft.warn(
-                at, f"{shown(value)} is an unfilled template; add --set patroni.postgresql.{key}=VALUE"
+                at,
+                f"{shown(value)} is an unfilled template; add --set patroni.postgresql.{key}=VALUE",
+                about_sync="sync" in key,
             )
         else:
             draft.take(at, to, bool(parse_bool(value)) if key in _SWITCHES else value, precedence=precedence)
@@ -228,7 +230,7 @@ def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) ->
         return
     if is_template(value):
         draft.unknown(Fact.SYNC, f"{STANDBY_NAMES} is an unfilled template", at)
-        draft.warn(at, f"{shown(value)} is an unfilled template; add --set sync=MODE")
+        draft.warn(at, f"{shown(value)} is an unfilled template; add --set sync=MODE", about_sync=True)
         return
     if earlier is not None and is_local and _is_from_dcs(draft, earlier):
         retract_sync(draft, _OVERRIDDEN)
@@ -240,6 +242,7 @@ def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) ->
             at,
             f"{STANDBY_NAMES} is set manually, so Patroni may promote a standby that is missing committed writes. "
             "The lab uses synchronous_mode instead, which does not have this risk",
+            about_sync=True,
         )
 
 
@@ -256,7 +259,9 @@ def _warn_if_nodes_differ(walk: Walk) -> None:
             at = walk.at("postgresql", "parameters", name)
         elif name in own or not set_by_others:
             continue
-        draft.warn(at, f"only some nodes set {name}; the lab applies it to all nodes")
+        draft.warn(
+            at, f"only some nodes set {name}; the lab applies it to all nodes", about_sync="sync" in name
+        )
 
 
 def hba(walk: Walk, *path: str) -> None:

@@ -19,7 +19,13 @@ import psycopg
 from outlast.clock import now_ns
 from outlast.pace import scaled
 from outlast.plugins.postgres._application.wal_copy import WalCopy, WalDirectory
-from outlast.plugins.postgres.servers.views import COMMIT_SETTING, Connection, fetch_within, within
+from outlast.plugins.postgres.servers.views import (
+    COMMIT_SETTING,
+    WRITTEN_TIMELINE,
+    Connection,
+    fetch_within,
+    within,
+)
 from outlast.systems.base import Cluster, HasServers
 from outlast.units import NS_PER_S
 
@@ -40,22 +46,22 @@ SELECT current_setting('data_directory'), pg_size_bytes(current_setting('wal_seg
              WHERE one LIKE 'synchronous_commit=%') || lower(coalesce(({COMMIT_SETTING}), 'on'))
 """
 _REPLAYED: Final = "SELECT pg_is_in_recovery(), (pg_last_wal_replay_lsn() - '0/0')::int8"
-_SAMPLE: Final = b"""
-SELECT ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int,
+_SAMPLE: Final = f"""
+SELECT {WRITTEN_TIMELINE},
        (extract(epoch FROM clock_timestamp()) * 1e6)::int8 * 1000,
        (pg_current_wal_flush_lsn() - '0/0')::int8,
        txid_snapshot_xmax(txid_current_snapshot()),
        ARRAY(SELECT txid_snapshot_xip(txid_current_snapshot()) %% 4294967296),
        ARRAY(SELECT x %% 4294967296 FROM generate_series(%s::int8, txid_snapshot_xmax(txid_current_snapshot()) - 1) x
              WHERE txid_status(x) <> 'committed'),
-       coalesce(array_agg(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep'), '{}'),
+       coalesce(array_agg(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep'), '{{}}'),
        count(*) FILTER (WHERE backend_type = 'client backend' AND application_name <> 'outlast'
                         AND usesysid = (SELECT oid FROM pg_authid WHERE rolname = %s)),
        current_setting('synchronous_standby_names') <> '',
-       coalesce(array_agg(host(client_addr)) FILTER (WHERE sync_priority > 0), '{}'),
-       coalesce(array_agg((write_lsn - '0/0')::int8) FILTER (WHERE write_lsn IS NOT NULL), '{}')
+       coalesce(array_agg(host(client_addr)) FILTER (WHERE sync_priority > 0), '{{}}'),
+       coalesce(array_agg((write_lsn - '0/0')::int8) FILTER (WHERE write_lsn IS NOT NULL), '{{}}')
 FROM pg_stat_get_activity(NULL) LEFT JOIN pg_stat_get_wal_senders() USING (pid)
-"""
+""".encode()
 
 
 class PrimarySample(NamedTuple):

@@ -88,7 +88,10 @@ def check_settings(draft: Draft, timing: Collection[Path]) -> None:
         if path in _DECISIVE or path in timing:
             raise at.error(text, hint=f"choose with --set {key}={shown(value)} or --set {key}={shown(other)}")
         draft.warn(
-            at, f"{text}; the lab uses {shown(value)} unless you --set {key}", harmless=is_harmless_key(path)
+            at,
+            f"{text}; the lab uses {shown(value)} unless you --set {key}",
+            about_sync="sync" in key,
+            harmless=is_harmless_key(path),
         )
 
 

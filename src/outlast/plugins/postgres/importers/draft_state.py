@@ -139,9 +139,9 @@ class DraftState:
         """Record that the configuration which ``unknown`` misses for this reason was read, before or after."""
         self.supplied.add(reason)
 
-    def warn(self, at: At | None, text: str, *, harmless: bool = False) -> None:
+    def warn(self, at: At | None, text: str, *, harmless: bool = False, about_sync: bool = False) -> None:
         """Add a warning, which is shown without ``-v`` and written into the cluster file."""
-        self.warnings.append(Caveat(at, text, harmless))
+        self.warnings.append(Caveat(at, text, harmless, about_sync))
 
     def differ(self, at: At, yours: str, lab: str, *, harmless: bool = False) -> None:
         """Record what the files amount to, and what the lab does instead."""

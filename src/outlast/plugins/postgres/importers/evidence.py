@@ -75,6 +75,7 @@ class Caveat:
     at: At | None
     text: str
     harmless: bool = False
+    about_sync: bool = False
 
     def __str__(self) -> str:
         return self.text if self.at is None else f"{location(self.at)}: {self.text}"

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
+from outlast.config.formats.templates import _UnrenderedError, placeholder_in, placeholder_on_line, unfilled
 from outlast.config.importers.base import Action, At, ImportNote, Source, is_secret
 from outlast.errors import ConfigError
 from outlast.plugins.postgres.importers.draft import Draft
@@ -19,10 +19,12 @@ def naming_templates(sources: Sequence[Source]) -> Iterator[None]:
     """Replace a ConfigError that quotes a placeholder with one that says what it is."""
     try:
         yield
+    except _UnrenderedError:
+        raise
     except ConfigError as error:
         text = next((source.text for source in sources if source.file == error.file), "")
         placeholder = placeholder_on_line(text, error.line or 0)
-        if placeholder is None or placeholder[:2] not in error.reason or "template" in error.reason:
+        if placeholder is None or placeholder[:2] not in error.reason:
             raise
         raise unfilled(placeholder, file=str(error.file), line=error.line, key=error.key) from error
 

@@ -100,6 +100,7 @@ def take_parameters(
                     at,
                     f"{name} is an unrendered template, so the lab may differ from your cluster; import the "
                     "rendered file",
+                    about_sync="sync" in name,
                 )
         elif name == "fsync":
             draft.take(at, ("fsync",), switch(value) not in (False, "0"), precedence=precedence)

@@ -70,6 +70,7 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
         draft.warn(
             at,
             "synchronous_standby_names lists only some standbys, but in the lab any standby can be synchronous",
+            about_sync=True,
         )
     known = {host.lower() for node in draft.nodes for host in (node.name, *node.hosts)}
     if strangers := [name for name in wanted.names if known and name != "*" and name.lower() not in known]:
@@ -82,5 +83,6 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
         draft.warn(
             at,
             f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys",
+            about_sync=True,
             harmless=True,
         )

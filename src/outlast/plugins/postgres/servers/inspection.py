@@ -14,7 +14,7 @@ from typing import Any, Final
 import psycopg
 
 from outlast.plugins.postgres.servers.refused import allowed_rows, find_refused
-from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, ServerView, server_view
+from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, SYSTEM_ID, ServerView, server_view
 from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS, SENDERS
 from outlast.units import parse_lsn
 
@@ -66,7 +66,7 @@ FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg
 WHERE setting LIKE 'synchronous_commit=%%'
 """
 _ABOUT: Final = f"""
-SELECT current_setting('server_version'), (SELECT system_identifier::text FROM pg_control_system()),
+SELECT current_setting('server_version'), ({SYSTEM_ID}),
        extract(epoch FROM now() - pg_last_xact_replay_timestamp())::float8,
        CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn()::text ELSE pg_current_wal_flush_lsn()::text END,
        {REPLAY_PAUSED}, pg_has_role('pg_monitor', 'USAGE'),

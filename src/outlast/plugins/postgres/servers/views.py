@@ -22,14 +22,16 @@ from outlast.units import parse_lsn
 
 T = TypeVar("T")
 
+WRITTEN_TIMELINE: Final = "('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int"
+
 # On a primary the timeline is that of the WAL file being written; on a standby that of the WAL it receives,
 # or, with no receiver, of the last restart point's end of recovery.
-TIMELINE: Final = """
+TIMELINE: Final = f"""
        CASE WHEN pg_is_in_recovery()
             THEN coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
                           (SELECT min_recovery_end_timeline FROM pg_control_recovery()),
                           (SELECT timeline_id FROM pg_control_checkpoint()))
-            ELSE ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int
+            ELSE {WRITTEN_TIMELINE}
        END"""
 
 LSN: Final = """
@@ -60,6 +62,8 @@ COMMIT_SETTING: Final = (
 """synchronous_commit as the files have it, because our own sessions set it for themselves."""
 
 STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
+SYSTEM_ID: Final = "SELECT system_identifier::text FROM pg_control_system()"
+SLOT_NAMES: Final = "SELECT slot_name::text FROM pg_replication_slots"
 FSYNC: Final = "SELECT current_setting('fsync')"
 CLOCK: Final = "SELECT extract(epoch FROM clock_timestamp())::float8"
 
@@ -213,7 +217,7 @@ async def timeline_starts(connection: Connection, timeline: int) -> tuple[tuple[
 
 async def slot_names(connection: Connection) -> frozenset[str]:
     """Return the names of a server's replication slots. Raises psycopg.Error."""
-    cursor = await connection.execute("SELECT slot_name::text FROM pg_replication_slots")
+    cursor = await connection.execute(SLOT_NAMES)
     return frozenset(row[0] for row in await cursor.fetchall())
 
 

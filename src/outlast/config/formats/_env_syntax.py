@@ -1,0 +1,44 @@
+"""What the dialects of env files share: lines, comments, ``export`` and quotes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+DOUBLE_QUOTED: Final = r'"(?P<double>(?:[^"\\]|\\.)*+)"'
+ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r"}
+
+
+class EnvEntry(NamedTuple):
+    """An entry. key: None if the line is not an assignment. rest: its line after the separator, if it has one."""
+
+    line: int
+    text: str
+    key: str | None = None
+    rest: str | None = None
+    single: str | None = None
+    double: str | None = None
+
+
+def env_entries(
+    text: str, *, blank: str, key: str, separator: str, in_single: str, after_quote: str = ""
+) -> Iterator[EnvEntry]:
+    """Yield the entries of a file. A quoted value may span lines. The keywords are the dialect's patterns."""
+    assignment = re.compile(rf"{blank}*(?:export{blank}+)?({key}){blank}*(?:{separator}(.*))?")
+    quotes = re.compile(rf"(?ms)[ \t]*(?:'(?P<single>(?:{in_single})*+)'|{DOUBLE_QUOTED}){after_quote}")
+    end = skip_to = 0
+    for number, line in enumerate(text.split("\n"), start=1):
+        start, end = end, end + len(line) + 1
+        if start < skip_to or not line.strip() or line.lstrip().startswith("#"):
+            continue
+        found = assignment.fullmatch(line)
+        if found is None:
+            yield EnvEntry(number, line)
+        elif found[2] and (quoted := quotes.match(text, start + found.start(2))):
+            skip_to = quoted.end()
+            yield EnvEntry(
+                number, text[start:skip_to], found[1], found[2], quoted["single"], quoted["double"]
+            )
+        else:
+            yield EnvEntry(number, line, found[1], found[2])
