@@ -11,7 +11,7 @@ from outlast.config import load_cluster
 from outlast.config.loader import stored_drill
 from outlast.errors import UnavailableError
 from outlast.experiments.assess import assessor, result
-from outlast.experiments.assess.cases import Confirmed, FailureCase, Proof, Suspicion
+from outlast.experiments.assess.cases import Confirmed, FailureCase, Proof, Suspicion, combination, grouped
 from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.outcome import RunOutcome, Sighting, outcome_of
 from outlast.experiments.campaigns.outcome import RunEnd
@@ -118,6 +118,7 @@ def test_a_simulated_suspect_decides_nothing():
         ([run(NO_FAILOVER, outage_s=None)], None, "fail"),
         ([run(NO_FAILOVER, outage_s=30)], 30, "pass"),
         ([run(NO_FAILOVER, outage_s=31)], 30, "fail"),
+        ([run(SLOW, outage_s=31)], 30, "fail"),
         ([run(SPLIT)], None, "fail"),
         ([run(SLOW, outage_s=29), loss(1, SLOW, outage_s=35)], 30, "fail"),
     ],
@@ -190,6 +191,14 @@ def test_a_fix_must_remove_the_finding_and_add_none(before, after, proof):
 def test_timeouts_that_outlast_the_fault_do_not_fix_data_loss(model_s, failed_over, proof):
     fixed = replace(experiment(), model_s=model_s)
     assert attempt([loss(9, failed_over=True)], [run(failed_over=failed_over)], fixed=fixed) is proof
+
+
+@pytest.mark.parametrize(("after", "settings"), [([CLEAN], FIX), ([], None), ([loss(9)], None)])
+def test_only_verified_fixes_are_combined(after, settings):
+    failure = case(loss(9))
+    failure.trial_with(FIX).outcomes += after
+    combined = combination(grouped([failure]))
+    assert (combined and combined[0].settings) == settings
 
 
 def test_a_fix_must_not_end_automatic_recovery():
@@ -273,6 +282,28 @@ def test_a_run_rules_out_only_what_it_checked(happening, checks, found, left_ope
     assert not shown.has_other_failure
 
 
+def test_data_loss_is_never_taken_for_downtime():
+    assert LOSS in outcome(Happening(lost=1), transitions=[], replicas_equal=None).found
+    assert LOSS in outcome(Happening(lost=1), suspected=NO_FAILOVER).found
+
+
+def test_an_invalid_run_proves_nothing_even_if_its_checks_passed():
+    assert not outcome(Happening(), verdict="invalid").is_evidence
+
+
+@pytest.mark.parametrize(
+    ("until_s", "ended", "unaided"), [(22, True, True), (30, True, False), (22, False, False)]
+)
+def test_an_outage_is_a_recovery_time_only_if_it_ended_before_any_heal(monkeypatch, until_s, ended, unaided):
+    monkeypatch.setattr("outlast.experiments.assess.outcome.timeline_of", lambda *_: ())
+    shown = outcome(
+        Happening(two_writers_s=1, outage_s=20),
+        checks={"outage": {"evidence": [{"details": {"until_s": until_s, "ended": ended}}]}},
+        faults=[{"healed_s": 30}, {"healed_s": 40}, {"healed_s": None}],
+    )
+    assert (shown.recovered_unaided, SLOW in shown.found, shown.outage_ended) == (unaided, unaided, ended)
+
+
 def test_a_failed_check_of_no_known_kind_prevents_a_pass():
     shown = outcome(Happening(), checks={"from_a_plugin": FAILED})
     assert shown.gap and not shown.found and verdict(case(shown, CLEAN)) == "unknown"
@@ -295,6 +326,7 @@ def test_a_brief_fault_must_be_tolerated(failover, outage_s):
     [
         (Happening(lost=1), {"lost": 1, "local_lost": 1}, (True, True)),
         (Happening(lost=1, loss_cause="unknown"), {"lost": 1, "phantom": 1}, (False, False)),
+        (Happening(lost=1, loss_cause="rewound"), {"lost": 1}, (True, False)),
         (Happening(lost=1, two_writers_s=1), {"lost": 1}, (False, False)),
     ],
 )

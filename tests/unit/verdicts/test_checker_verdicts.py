@@ -28,6 +28,14 @@ def probed(history, marks):
     return replace(history, connections=tuple(attempts))
 
 
+def partitioned(history):
+    """Move the values from 1000 on to a second partition."""
+    partition = (history.ops.value >= 1000).astype(np.int64)
+    values = history.final.values["append"]
+    final = replace(history.final, values={"append": values, "append@0": values, "append@1": values})
+    return replace(history, ops=replace(history.ops, key=partition, process=partition), final=final)
+
+
 def held(from_s, until_s, name="host_power_off"):
     return replace(fault(from_s, name), healed_ns=s(until_s))
 
@@ -118,11 +126,12 @@ def test_a_program_may_end_with_two_of_its_usual_pauses(end_s, limit, verdict):
 def test_a_partition_that_is_down_at_the_end_leaves_the_outage_open(acks, end_s):
     failing = [*steady(0, acks, start=1000, every=1), Row(2000, acks - 0.5, outcome=Outcome.FAIL)]
     history = Story([*steady(0, end_s), *failing], end=end_s).history()
-    partition = (history.ops.value >= 1000).astype(np.int64)
-    values = history.final.values["append"]
-    final = replace(history.final, values={"append": values, "append@0": values, "append@1": values})
-    history = replace(history, ops=replace(history.ops, key=partition, process=partition), final=final)
-    assert Outage(limit=5).check(history, 0).verdict == "unknown"
+    assert Outage(limit=5).check(partitioned(history), 0).verdict == "unknown"
+
+
+def test_a_partition_is_down_from_the_first_write_that_waits():
+    history = Story([*steady(0, 10), Row(1000, 1, took=4), Row(1001, 2, took=3)]).history()
+    assert Outage(limit=3.5).check(partitioned(history), 0).verdict == "fail"
 
 
 def test_several_workloads_report_the_one_that_is_closest_to_its_limit():

@@ -184,3 +184,9 @@ def test_errors_cannot_be_counted_from_commits():
 def test_each_program_is_judged_by_its_own_record():
     records = ProgramRecord("web"), ProgramRecord("worker", unrecorded=1)
     assert record_of(replace(program(), programs=records), "worker") is records[1]
+
+
+def test_a_failed_commit_on_the_new_primary_is_not_a_recovery():
+    history = program(SHORT, exits=[15.5], timeline=2)
+    history.ops.timeline[-3], history.ops.outcome[-3] = 2, Outcome.FAIL
+    assert ProgramOutage("command", 8, lasting=False).check(history, 0).verdict == "fail"

@@ -11,16 +11,17 @@ from histories import Story, fault, refused, s, seen, steady
 from outlast.checkers._lab_differences import difference_findings, unless_lacking
 from outlast.checkers.base import Finding, Verdict, run_checker, worst
 from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.config import load_cluster
+from outlast.config import load_cluster, to_document
 from outlast.config.loader import stored_drill
 from outlast.errors import ClusterError
+from outlast.history._programs import ProgramRecord
 from outlast.history.lateness import Lateness
 from outlast.history.store import RunDocument
 from outlast.report.findings import finding_document
 from outlast.run import conclude
 from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
-from outlast.run.stated_limits import unjudged_limits
+from outlast.run.stated_limits import judgeable, unjudged_limits
 
 HEALTHY = Story(steady(0, 10)).history()
 LOSSY = Story(steady(0, 10), values=list(range(1, 100))).history()
@@ -35,6 +36,11 @@ def drill(workload=None, **checks):
 
 def not_passed(document):
     return {one["name"]: one["verdict"] for one in document.findings if one["verdict"] != "pass"}
+
+
+@pytest.fixture(autouse=True)
+def _store_nothing(monkeypatch):
+    monkeypatch.setattr(conclude, "save_run", lambda *_: None)
 
 
 @pytest.fixture
@@ -148,6 +154,38 @@ def test_checking_again_after_the_deadline_does_not_pass():
 def test_checking_again_notices_a_limit_without_a_checker(monkeypatch):
     monkeypatch.setattr(conclude, "make_checkers", lambda _terms: (LostWrites(),))
     assert not_passed(conclude.judge_again(HEALTHY, DOCUMENT, drill(outage_s=2))) == {"limits": "unknown"}
+
+
+def test_checking_again_uses_the_stored_priorities_and_strict_defaults(monkeypatch):
+    asked = []
+    monkeypatch.setattr(conclude, "make_checkers", lambda terms: asked.append(terms) or ())
+    node = {**to_document(load_cluster("streaming"))["nodes"][0], "priority": 7}
+    conclude.judge_again(HEALTHY, replace(DOCUMENT, cluster={"nodes": [node]}), drill(by_priority=True))
+    assert (asked[0].priorities, asked[0].relink_s, asked[0].fails_over) == ({node["name"]: 7}, 0, True)
+
+
+@pytest.mark.parametrize(
+    ("programs", "stored", "checks", "verdict"),
+    [
+        ((ProgramRecord("command"),), "outage", {}, "fail"),
+        ((), "lost_writes", {}, "fail"),
+        ((), "outage", {"acked_lost": 0}, "fail"),
+        ((), "outage", {}, "pass"),
+    ],
+)
+def test_an_old_run_of_a_program_is_spared_only_the_new_default_checks(
+    monkeypatch, programs, stored, checks, verdict
+):
+    monkeypatch.setattr(conclude, "make_checkers", lambda _terms: (LostWrites(),))
+    document = replace(DOCUMENT, findings=(finding_document(Finding(stored, Verdict.PASS, "")),))
+    again = conclude.judge_again(
+        replace(LOSSY, programs=programs), document, drill({"command": {}}, **checks)
+    )
+    assert again.verdict == verdict
+
+
+def test_a_generated_drill_keeps_the_limits_that_its_workload_can_judge():
+    assert judgeable({"acked_lost": 0}, "append") == {"acked_lost": 0}
 
 
 def test_a_limit_is_not_judged_by_another_limits_check():
