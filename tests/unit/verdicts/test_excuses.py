@@ -86,7 +86,7 @@ MUST_LOSE = replace(MAY_LOSE, must=True)
         (run_of("d", "fail"), MAY_LOSE, "fail"),
         (run_of("d", "invalid", LOST), MAY_LOSE, "invalid"),
         (
-            run_of("d", "fail", LOST, CheckResult("fault_effects", Verdict.INVALID, TOO_BUSY)),
+            run_of("d", "fail", LOST, CheckResult("fault_effects", Verdict.INVALID, "", obstacle="overload")),
             MAY_LOSE,
             "pass",
         ),
