@@ -46,9 +46,9 @@ def test_pressure_from_a_fault_is_not_overload():
 
 @pytest.mark.parametrize("shares", [(1, 0.25), (0.25, 1)])
 def test_a_load_that_overload_kept_from_being_sent_is_invalid(shares):
-    unsent = steady(0.05, 2.05, start=100, outcome=Outcome.FAIL, error=UNSENT, took=3)
+    unsent = steady(1, 2, start=100, outcome=Outcome.FAIL, error=UNSENT, took=3)
     history = replace(Story([*steady(-1, 2, took=0.15), *unsent]).history(), lateness=pressure(*shares))
-    assert (unsent_share(history), AsPlanned().check(history, 0).verdict) == (0.5, "invalid")
+    assert (unsent_share(history), AsPlanned().check(history, 0).verdict) == (1 / 3, "invalid")
 
 
 @pytest.mark.parametrize(
