@@ -46,9 +46,9 @@ def test_pressure_from_a_fault_is_not_overload():
 
 @pytest.mark.parametrize("shares", [(1, 0.25), (0.25, 1)])
 def test_a_load_that_overload_kept_from_being_sent_is_invalid(shares):
-    unsent = steady(0, 2, start=100, outcome=Outcome.FAIL, error=UNSENT, took=3)
-    history = replace(Story([*steady(0, 2, took=0.15), *unsent]).history(), lateness=pressure(*shares))
-    assert (unsent_share(history), AsPlanned().check(history, 0).verdict) == (0.5, "invalid")
+    unsent = steady(1, 2, start=100, outcome=Outcome.FAIL, error=UNSENT, took=3)
+    history = replace(Story([*steady(-1, 2, took=0.15), *unsent]).history(), lateness=pressure(*shares))
+    assert (unsent_share(history), AsPlanned().check(history, 0).verdict) == (1 / 3, "invalid")
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ MUST_LOSE = replace(MAY_LOSE, must=True)
         (run_of("d", "fail"), MAY_LOSE, "fail"),
         (run_of("d", "invalid", LOST), MAY_LOSE, "invalid"),
         (
-            run_of("d", "fail", LOST, CheckResult("fault_effects", Verdict.INVALID, TOO_BUSY)),
+            run_of("d", "fail", LOST, CheckResult("fault_effects", Verdict.INVALID, "", obstacle="overload")),
             MAY_LOSE,
             "pass",
         ),
