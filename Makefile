@@ -47,7 +47,7 @@ MAIN  := tests/main_jobs tests/sim tests/oracle tests/packaging tests/contract/r
   $(patsubst %,tests/drills/test_%.py,application as_written attached truth) \
   $(patsubst %,tests/e2e/test_%.py,balancers manual nothing_left own_data pytest_django secrets_in_settings) \
   $(patsubst %,tests/contract/%.py,test_wal_decoding pages/test_report_page raftlog/test_clients)
-APART := tests/proof tests/kubernetes tests/release tests/__pycache__
+APART := tests/proof tests/kubernetes tests/__pycache__
 EVERY := $(filter-out $(APART),$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
 LONG  := tests/e2e tests/drills
 REST  := $(LONG) $(filter-out $(PURE) $(QUICK) $(MAIN) $(LONG),$(EVERY)) $(MAIN:%=--ignore=%)
@@ -66,8 +66,8 @@ $(BIN)/python tests/support/record.py $(LOG) || failed=1
 endef
 
 lint: dev ## check formatting, lint rules, types and import contracts
-	@$(BIN)/ruff format --check --quiet src tests benchmarks examples/plugin
-	@$(BIN)/ruff check --quiet src tests benchmarks examples/plugin
+	@$(BIN)/ruff format --check --quiet src tests tools benchmarks examples/plugin
+	@$(BIN)/ruff check --quiet src tests tools benchmarks examples/plugin
 	@$(BIN)/mypy --no-error-summary
 	@$(BIN)/lint-imports >/dev/null || $(BIN)/lint-imports
 
@@ -93,7 +93,7 @@ test-kubernetes: ## run drills on a local three-node Kubernetes (needs root); AL
 	@$(PYTEST) --durations 10 $(if $(ALL),,-m "not slow") tests/kubernetes
 
 release-check: dev ## run every shipped drill, suite and guide, and assess each manager; resumes where it stopped
-	@$(BIN)/python tools/release_check.py $(ARGS)
+	@$(BIN)/python -m tools.release_check $(ARGS)
 
 proof: dev ## run the slow tests, and the randomised tests with many more cases (takes hours)
 	@$(PYTEST) -m slow $(EVERY)

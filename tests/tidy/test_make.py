@@ -18,7 +18,7 @@ NEW = ("tests/a_new_directory", "tests/test_a_new_file.py")
 PLACES = {
     *NEW,
     *(f"tests/{path.relative_to(ROOT / 'tests').parts[0]}" for path in (ROOT / "tests").rglob("test_*.py")),
-} - {"tests/kubernetes", "tests/release"}
+} - {"tests/kubernetes"}
 SESSIONS = {"test": 3, "test-ci": 5, "test-all": 7}
 
 
