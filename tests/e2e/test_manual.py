@@ -1,6 +1,6 @@
 """The commands of the manual work as written. tests/support/manual.py takes them from the pages.
 
-CI runs the first tutorial and the commands that need no lab. `make release-check` follows each page from top to bottom, except
+CI runs the first tutorial and the commands that need no lab. `make release-check` follows each page, except
 the Kubernetes guide, which tests/kubernetes/test_guide.py follows.
 """
 
