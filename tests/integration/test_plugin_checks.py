@@ -124,7 +124,7 @@ def test_a_deadline_ends_the_check_of_a_stored_run_and_leaves_its_verdict(outlas
 def test_a_check_that_redefines_a_limit_is_skipped_and_the_limit_stays(outlast, site):
     (site / "busy.py").write_text(PLUGIN.replace('"busy_for"', '"acked_lost"'))
     done = outlast("ls", "checks", "--json")
-    assert json.loads(done.stdout)["checks"][0]["checkers"] == ["lost_writes"]
+    assert json.loads(done.stdout)["checks"][0]["checkers"] == ["lost_writes", "program_lost_writes"]
     assert (
         done.stderr.count("its check busy is skipped: another check already defines the limit acked_lost")
         == 1

@@ -119,7 +119,10 @@ def _modules(root: Path, system: str) -> list[Path]:
     if done.returncode != 0:
         raise HarnessError(f"cannot import the exporter: {done.stderr.strip()}")
     places = map(Path, done.stdout.splitlines())
-    return [place for place in places if place.is_relative_to(root / "outlast")]
+    own = [place for place in places if place.is_relative_to(root / "outlast")]
+    return own + [
+        stub for place in own if (stub := place.with_suffix(".pyi")).exists()
+    ]  # the SDK reads its stub
 
 
 def _grafana(service: ServiceSpec) -> Container:
