@@ -31,7 +31,10 @@ def history_of(transactions, **record):
     probes = commits(0, 5, author=Author.PROBE) + commits(10, 30, author=Author.PROBE)
     config = WorkerConfig("command", "", "", 1, "command")
     history = with_commits(
-        history, config, ProgramRecord("command", True), Measured(transactions + probes, 0, [])
+        history,
+        config,
+        ProgramRecord("command", True, ids=record.get("ids")),
+        Measured(transactions + probes, 0, []),
     )
     return replace(history, programs=(replace(history.programs[0], **record),))
 
@@ -92,3 +95,9 @@ def test_downtime_comes_from_surviving_commits(transactions, verdict, value, tex
 )
 def test_a_query_that_proves_nothing_does_not_pass(record, verdict):
     assert SqlChecks("command", expects_ids=True).check(history_of(SOUND, **record), 0).verdict == verdict
+
+
+def test_ids_settle_uncertain_commits_only_for_the_rows_that_they_cover():
+    assert history_of(SOUND, ids=IdComparison(9, 9)).programs[0].unchecked == ()
+    (unchecked,) = history_of(SOUND + DOUBTFUL, ids=IdComparison(9, 9)).programs[0].unchecked
+    assert "stored_ids does not cover" in unchecked

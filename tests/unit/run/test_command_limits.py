@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
+from outlast.cli.experiments.drills import _with_program
 from outlast.config import DrillSpec, load_drill
 from outlast.errors import ConfigError
 from outlast.plugins.postgres._application.settings import COMMAND, ProgramSettings
@@ -30,6 +31,10 @@ def test_a_program_is_held_to_the_usual_limits(tmp_path: Path) -> None:
     [
         ("-- no-such-program", "program not found"),
         ("--setup true", "requires a program"),
+        ("--set workload=append -- true", "would replace the program"),
+        ("--set workload.command.argv.0=ls -- true", "would replace the program"),
+        ("--setup ls --set workload.command.setup=pwd -- true", "would replace the program"),
+        ("--set workload.command.stored_ids='' -- true", "must be a query"),
         ("--set workload.command.env.URL=$NOT_SET -- true", "NOT_SET is not set"),
         ("--set workload.command.processes.web=[no-such-program] -- true", "processes.web"),
         ("--set workload={pgbench:{scripts:[none.sql@2]}}".replace(":", ":\t"), "cannot use none.sql"),
@@ -71,3 +76,11 @@ def test_a_set_up_is_one_command_or_several(setup, commands):
 def test_a_setting_that_a_program_cannot_follow_is_refused(tmp_path: Path, workload: str, key: str) -> None:
     with pytest.raises(ConfigError, match=key):
         plan_drill(drill(tmp_path, workload), None)
+
+
+@pytest.mark.parametrize(
+    ("env", "path"), [("={A: b}", "$PATH"), (".A=b", "$PATH"), ("={PATH: /x}", "/x"), (".PATH=/x", "/x")]
+)
+def test_other_variables_do_not_change_which_program_is_found(env, path):
+    overrides = _with_program("switchover", ["true"], (), [f"workload.command.env{env}"])
+    assert load_drill("switchover", overrides).workload["command"].params["env"]["PATH"] == path

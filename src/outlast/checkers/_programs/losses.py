@@ -228,7 +228,9 @@ class SqlChecks:
             elif self.expects_ids and not ids.acked:
                 yield Verdict.UNKNOWN, "acked_ids matches nothing in the program's output"
             else:
-                caveat = "" if ids.acked else " (set acked_ids to look for missing ones too)"
+                caveat = (
+                    "" if ids.acked else " (the program reported no IDs, so missing ones were not checked)"
+                )
                 yield Verdict.PASS, f"no duplicates among {plural(ids.stored, 'stored ID')}{caveat}"
         for one in record.invariants:
             if one.holds is None:

@@ -44,6 +44,11 @@ def with_commits(
         gaps=tuple(measured.gaps),
         writable_ns=tuple(sorted(one.ended_ns for one in probes if one.survived and one.ack is Ack.YES)),
     )
+    is_open = measured.gaps or measured.unrecorded or any(_error(one) == UNCERTAIN for one in own)
+    if is_open and record.ids and record.ids.acked:  # the query may cover only some of the program's tables
+        record = replace(
+            record, unchecked=(*record.unchecked, "uncertain commits that stored_ids does not cover")
+        )
     final = history.final
     if final is not None and own:
         final = replace(

@@ -72,6 +72,7 @@ class ProgramSession:
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
         application = worker.Application(
             env=self._variables,
+            stated_variables=list(settings.env),
             setup=[list(argv) for argv in settings.setup],
             processes={name: list(argv) for name, argv in settings.processes.items()},
             wait_for_port=settings.wait_for_port,

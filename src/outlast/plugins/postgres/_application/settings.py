@@ -144,7 +144,8 @@ class ProgramSettings:
     ) -> ProgramSettings:
         """Return a drill's settings. Raises ConfigError."""
         settings = cls(**parse_all(workload, parameters, given))
-        for name, query in settings.queries.items():
+        stated = {"stored_ids": settings.stored_ids} if "stored_ids" in given else {}
+        for name, query in (stated | settings.queries).items():
             if not query.strip():
                 raise ConfigError("must be a query", key=f"workload.{workload}.{name}")
         if "acked_ids" in given:

@@ -35,6 +35,7 @@ class Application(TypedDict):
     """What the worker runs. runtime: the lab's, or "" on the user's own machine."""
 
     env: dict[str, str]
+    stated_variables: list[str]
     setup: list[list[str]]
     processes: dict[str, list[str]]
     wait_for_port: int
@@ -54,7 +55,7 @@ def _follow_hosts() -> None:
         _copy_hosts()
 
 
-def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str) -> None:
+def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str, stated: list[str]) -> None:
     """Give the application its /etc/hosts, and let it write to its directory and to the user's caches."""
     if runtime == "docker":  # a container may not mount, but that file is its own
         _copy_hosts()
@@ -68,8 +69,8 @@ def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str) -> No
                 syscalls.mount(folder, folder, None, syscalls.MS_BIND | syscalls.MS_REC)
                 syscalls.set_read_only(folder, False, recursive=False)
     for name in ("HOME", "TMPDIR", "XDG_RUNTIME_DIR"):
-        if not os.access(env.get(name, ""), os.W_OK):
-            env.pop(name, None)
+        if name in env and name not in stated and not os.access(env[name], os.W_OK):
+            del env[name]
 
 
 def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
@@ -131,7 +132,7 @@ def main(arguments: list[str]) -> int:
     application: Application = json.loads(os.environ.pop(VARIABLE))
     os.environ.pop("OPENBLAS_NUM_THREADS", None)
     if application["runtime"]:
-        _prepare_host(config, application["env"], application["runtime"])
+        _prepare_host(config, application["env"], application["runtime"], application["stated_variables"])
     env = {**os.environ, **application["env"], "PWD": config.folder}
     if "--setup" in arguments:
         return _set_up(application["setup"], config.folder, env)
