@@ -13,6 +13,7 @@ from ruamel.yaml.scalarstring import SingleQuotedScalarString
 from outlast.clusters.export_coverage import Coverage, not_exported
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import UnavailableError
+from outlast.history.wording import joined
 from outlast.moved import moved_names
 from outlast.routes.base import services_of
 from outlast.systems.registry import SYSTEMS, system
@@ -85,8 +86,8 @@ def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
         ]
         raise UnavailableError(
             f"{spec.system} has no configuration files to export",
-            hint=f"configuration files can be exported for {_listed(others)}, and for the services "
-            f"{_listed([*_exportable_services()])}",
+            hint=f"configuration files can be exported for {joined(others)}, and for the services "
+            f"{joined([*_exportable_services()])}",
         )
     return files
 
@@ -109,10 +110,6 @@ def config_omissions(spec: ClusterSpec) -> dict[str, str]:
 
 def _exportable_services() -> dict[str, HasServiceFiles]:
     return {name: kind for name, kind in SERVICES.items() if isinstance(kind, HasServiceFiles)}
-
-
-def _listed(names: list[str]) -> str:
-    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
 def yaml_text(document: Mapping[str, object]) -> str:

@@ -184,8 +184,7 @@ class StackCluster(HostControl, ProbedServers):
     async def started_at(self, node: str) -> str | None:
         """Return when a node's server started, or None if it does not answer."""
         with contextlib.suppress(psycopg.Error, OSError):
-            async with await self.connect(node) as connection:
-                return str((await views.fetch_within(connection, f"SELECT {_SERVER_START}", PROBE_S))[0][0])
+            return str((await self._query(node, f"SELECT {_SERVER_START}"))[0][0])
         return None
 
     async def restart(self, node: str) -> None:

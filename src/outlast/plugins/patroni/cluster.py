@@ -13,6 +13,7 @@ import json
 import shutil
 import time
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 from outlast.config.cluster import NodeSpec, without_node
@@ -245,21 +246,8 @@ class PatroniCluster(PatroniServers):
         if data.is_dir():
             await host.put(f"data/{OLD_DATA}", b"")
 
-        async def refused() -> str:
-            try:
-                answer = await self.rest(
-                    node,
-                    "POST",
-                    "/reinitialize",
-                    {"force": True, "from_leader": True},
-                    timeout_s=ASK_TIMEOUT_S,
-                )
-            except OSError as error:
-                return f"the REST API is not responding ({error})"
-            return (
-                "" if answer.status == 200 else f"the REST API returned HTTP {answer.status}: {answer.body}"
-            )
-
+        body = {"force": True, "from_leader": True}
+        refused = partial(self._refusal, node, "POST", "/reinitialize", body, ASK_TIMEOUT_S)
         await wait_for_with_logs(
             refused, REST_TIMEOUT_S, f"Patroni on {node} to accept the reinitialize request", self, [node]
         )

@@ -199,6 +199,15 @@ class PatroniServers(OperableServers):
         """Ask Patroni on a node. Raises OSError when it does not answer."""
         return await self.api(node).request(method, path, body, timeout_s=timeout_s)
 
+    async def _refusal(self, node: str, method: str, path: str, body: object, timeout_s: float) -> str:
+        """Send a request to Patroni, and return why it did not succeed; "" if it did."""
+        try:
+            answer = await self.rest(node, method, path, body, timeout_s=timeout_s)
+        except OSError as error:
+            return f"the REST API is not responding ({error})"
+        detail = answer.field("state") or answer.body
+        return "" if answer.status == 200 else f"the REST API returned HTTP {answer.status}: {detail}"
+
     def api(self, node: str) -> PatroniApi:
         """Return the client of a node's REST API."""
         address = next(spec.address for spec in self.spec.nodes if spec.name == node)

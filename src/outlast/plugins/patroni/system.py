@@ -230,7 +230,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     async def _start_leader(self, cluster: PatroniCluster, node: str) -> None:
         await cluster.start_patroni(node)
         await wait_for_with_logs(
-            lambda: self._answers(cluster, node, "/leader"),
+            lambda: cluster._refusal(node, "GET", "/leader", None, 2.0),
             self._timeouts.primary_s,
             f"Patroni on {node} to become the leader",
             cluster,
@@ -342,18 +342,6 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         await etcd.check_quota(cluster.lab, cluster.spec)
         return "the node has no member key in etcd"
 
-    async def _answers(self, cluster: PatroniCluster, node: str, path: str) -> str:
-        """Return "" once Patroni's health check at path says 200, else what it says."""
-        try:
-            answer = await cluster.rest(node, "GET", path)
-        except OSError as error:
-            return f"the REST API is not responding ({error})"
-        return (
-            ""
-            if answer.status == 200
-            else f"the REST API returned HTTP {answer.status}: {answer.field('state')}"
-        )
-
     async def _missing(self, cluster: PatroniCluster) -> str:
         await etcd.check_quota(cluster.lab, cluster.spec)
         return (await cluster.view()).missing
@@ -366,11 +354,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         async def refused() -> str:
             """Its API resets connections while it takes in its own first settings, and says 503 before that."""
             await etcd.check_quota(cluster.lab, cluster.spec)
-            try:
-                answer = await cluster.rest(leader.name, "PATCH", "/config", wanted, timeout_s=10.0)
-            except OSError as error:
-                return f"the REST API is not responding ({error})"
-            return "" if answer.status == 200 else f"the REST API returned HTTP {answer.status}"
+            return await cluster._refusal(leader.name, "PATCH", "/config", wanted, 10.0)
 
         await wait_for_with_logs(
             refused,

@@ -6,16 +6,16 @@ The numeric state codes are defined by Outlast. The states are those of pg_auto_
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 from collections.abc import Mapping
 from typing import Final
 
 import psycopg
 
+from outlast.plugins.monitoring.exporter._sql_probe import SqlProbe
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, ManagerMetric, SystemProbes
+from outlast.plugins.monitoring.exporter.probes import ManagerMetric, SystemProbes
 from outlast.plugins.monitoring.exporter.state import ManagerSample
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
 STATE_CODES: Final[Mapping[str, int]] = {
     name: code
@@ -62,38 +62,18 @@ class PgAutoFailoverProbe:
 
     def __init__(self, config: ExporterConfig) -> None:
         self._config = config
-        self._connection: Connection | None = None
+        self._probe = SqlProbe(
+            config.monitor, dbname=config.monitor_database, user=config.monitor_user, passfile=config.passfile
+        )
 
     async def sample(self) -> Mapping[str, ManagerSample]:
         """Return what the monitor holds of each node; while it is away nothing is known of any."""
         rows: dict[str, ManagerSample] = {}
-        try:
-            if self._connection is None:
-                async with asyncio.timeout(LOOK_TIMEOUT_S):
-                    self._connection = await self._connect()
-            for row in await fetch_within(self._connection, _QUERY, LOOK_TIMEOUT_S):
+        with contextlib.suppress(psycopg.Error, OSError):
+            for row in await self._probe.rows(_QUERY):
                 rows[str(row[0])] = manager_sample(str(row[1]), int(row[2]), int(row[3]), float(row[4] or 0))
-        except (psycopg.Error, OSError, TimeoutError):
-            if self._connection is not None:
-                self._connection.pgconn.finish()
-                self._connection = None
         nobody = ManagerSample(False, "unknown", can_promote=False, state_code=UNKNOWN)
         return {node.name: rows.get(node.name, nobody) for node in self._config.nodes}
-
-    async def _connect(self) -> Connection:
-        monitor = self._config.monitor
-        if monitor is None:
-            raise ConnectionError("the cluster has no monitor")
-        return await psycopg.AsyncConnection.connect(
-            host=monitor.address,
-            port=monitor.port,
-            dbname=self._config.monitor_database,
-            user=self._config.monitor_user,
-            passfile=self._config.passfile,
-            connect_timeout=2,
-            application_name="outlast-exporter",
-            autocommit=True,
-        )
 
 
 def manager_sample(state: str, health: int, priority: int, silent_s: float) -> ManagerSample:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 from collections.abc import Mapping
 from typing import Final
 
 import psycopg
 
+from outlast.plugins.monitoring.exporter._sql_probe import SqlProbe
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, ManagerMetric, SystemProbes
+from outlast.plugins.monitoring.exporter.probes import ManagerMetric, SystemProbes
 from outlast.plugins.monitoring.exporter.state import ManagerSample
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
 _QUERY: Final = "SHOW POOL_NODES"
 _UP: Final = ("up", "waiting")
@@ -23,40 +23,24 @@ class PgpoolProbe:
 
     def __init__(self, config: ExporterConfig) -> None:
         self._config = config
-        self._connection: Connection | None = None
+        self._probe = SqlProbe(
+            config.balancer,
+            dbname=config.database,
+            user=config.balancer_user,
+            passfile=config.passfile,
+            prepare_threshold=None,
+        )
 
     async def sample(self) -> Mapping[str, ManagerSample]:
         """Return what the balancer says of each node; while it is away nothing is known of any."""
         samples: dict[str, ManagerSample] = {}
         names = {node.address: node.name for node in self._config.nodes}
-        try:
-            if self._connection is None:
-                async with asyncio.timeout(LOOK_TIMEOUT_S):
-                    self._connection = await self._connect()
-            for row in await fetch_within(self._connection, _QUERY, LOOK_TIMEOUT_S):
+        with contextlib.suppress(psycopg.Error, OSError, KeyError, ValueError, IndexError):
+            for row in await self._probe.rows(_QUERY):
                 # node_id, hostname, port, status, pg_status, lb_weight, role, pg_role, select_cnt, …
                 samples[names[str(row[1])]] = backend_sample(str(row[3]), str(row[6]), int(row[8]))
-        except (psycopg.Error, OSError, TimeoutError, KeyError, ValueError, IndexError):
-            if self._connection is not None:
-                self._connection.pgconn.finish()
-                self._connection = None
         nobody = ManagerSample(False, "unknown", can_promote=False)
         return {node.name: samples.get(node.name, nobody) for node in self._config.nodes}
-
-    async def _connect(self) -> Connection:
-        config = self._config
-        if config.balancer is None:
-            raise ConnectionError("the cluster has no Pgpool-II instance")
-        return await psycopg.AsyncConnection.connect(
-            host=config.balancer.address,
-            port=config.balancer.port,
-            dbname=config.database,
-            user=config.balancer_user,
-            passfile=config.passfile,
-            connect_timeout=2,
-            autocommit=True,
-            prepare_threshold=None,
-        )
 
 
 def backend_sample(status: str, role: str, selects: int) -> ManagerSample:

@@ -17,6 +17,7 @@ import psycopg
 from outlast.errors import ClusterError, HostError
 from outlast.pace import scaled
 from outlast.plugins.postgres.servers import standby_server
+from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S
 from outlast.plugins.postgres.servers.views import HELD_LSN
 from outlast.plugins.streaming import settings
 from outlast.plugins.streaming.leadership import Record
@@ -180,12 +181,10 @@ async def _received(cluster: ReplicationCluster, name: str) -> Held | None:
     if not cluster.lab.hosts[name].is_on:
         return None
     try:
-        connection = await cluster.connect(name)
-        async with connection:
-            row = await (await connection.execute(_RECEIVED)).fetchone()
+        rows = await cluster._query(name, _RECEIVED, scaled(LOOK_TIMEOUT_S))
     except (psycopg.Error, OSError, TimeoutError):
         return None
-    return None if row is None else Held(int(row[1]), parse_lsn(row[0]))
+    return Held(int(rows[0][1]), parse_lsn(rows[0][0])) if rows else None
 
 
 async def _has_all(cluster: ReplicationCluster, target: str, lsn: int) -> None:

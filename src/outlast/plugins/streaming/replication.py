@@ -201,12 +201,10 @@ class ReplicationCluster(OperableServers):
 
         async def unmet() -> str:
             try:
-                connection = await self.connect(record.primary)
-                async with connection:
-                    row = await (await connection.execute("SHOW synchronous_standby_names")).fetchone()
+                ((names,),) = await self._query(record.primary, "SHOW synchronous_standby_names")
             except (psycopg.Error, OSError, TimeoutError) as error:
                 return str(error)
-            return "" if row is not None and row[0] == setting else f"the current value is {row}"
+            return "" if names == setting else f"the current value is {names!r}"
 
         await wait_for(unmet, SHOW_TIMEOUT_S, f"{record.primary} to apply synchronous_standby_names")
         self.leadership.write(Record(record.primary, record.term, tuple(wanted)))

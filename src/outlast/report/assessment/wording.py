@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
+
+from outlast.history.wording import joined
 
 _COMMON_WORDS: Final = frozenset({"a", "an", "the", "it", "its", "no", "not", "with"})
 
@@ -27,9 +29,7 @@ def elapsed(value_s: float) -> str:
     return " ".join(f"{number:,} {unit}" for number, unit in ((minutes, "min"), (rest_s, "s")) if number)
 
 
-def listed(items: Sequence[str]) -> str:
-    """Return "a", "a and b" or "a, b and c"."""
-    return " and ".join(filter(None, (", ".join(items[:-1]), *items[-1:])))
+listed = joined
 
 
 def sentence(text: str) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.checkers.durability.writes import acks_of, final_values, found_in
+from outlast.checkers.durability.writes import acks_of, missing_writes
 from outlast.history.access import without_probes
 from outlast.history.history import History
 from outlast.history.op import F64, NEVER, Mask, Outcome
@@ -62,10 +62,8 @@ def _probes(history: History) -> Mask:
 def lost_writes(history: History) -> Mask:
     """Return which acknowledged writes, of all workloads in the final read, it misses. O(n log n)."""
     lost = np.zeros(len(history.ops), dtype=np.bool_)
-    for workload in history.final.values if history.final is not None else ():
-        values = final_values(history, workload)
-        if values is not None and workload in history.ops.f_names:
-            lost |= acks_of(history, workload) & ~found_in(values, history.ops.value)
+    for workload, missing in missing_writes(history):
+        lost |= acks_of(history, workload) & missing
     return lost
 
 

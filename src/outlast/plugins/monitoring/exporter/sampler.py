@@ -15,11 +15,11 @@ import psycopg
 
 from outlast.clock import now_ns, seconds_between
 from outlast.history.live import read_live
+from outlast.plugins.monitoring.exporter._sql_probe import SqlProbe
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
 from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, StoreProbe, probes_of
 from outlast.plugins.monitoring.exporter.sample import QUERY, sample_of
 from outlast.plugins.monitoring.exporter.state import LabSamples, NodeSamples
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.units import NS_PER_S
 
 WHY_CHARS_MAX: Final = 160
@@ -48,40 +48,23 @@ class Sampler:
 
     async def _watch(self, node: NodeSamples) -> None:
         """Look at one node every round, over a connection that is kept while it works."""
-        connection: Connection | None = None
+        config, options = self._config, f"-c statement_timeout={int(LOOK_TIMEOUT_S * 1000)}"
+        probe = SqlProbe(
+            node.target, dbname=config.database, user=config.user, passfile=config.passfile, options=options
+        )
         while True:
             await self._next_round()
             start = now_ns()
             try:
-                if connection is None:
-                    async with asyncio.timeout(LOOK_TIMEOUT_S):
-                        connection = await self._connect(node)
-                (row,) = await fetch_within(connection, QUERY, LOOK_TIMEOUT_S)
+                (row,) = await probe.rows(QUERY)
                 node.sample, node.sampled_ns = sample_of(row), now_ns()
                 node.is_up, node.why = True, ""
             except (psycopg.Error, OSError, TimeoutError) as error:
                 node.downs += node.is_up
                 node.is_up = False
                 node.why = (str(error).strip().splitlines() or ["timed out"])[0][:WHY_CHARS_MAX]
-                if connection is not None:
-                    connection.pgconn.finish()  # without a word: nobody may be there to hear it
-                    connection = None
             node.took_s = seconds_between(start, now_ns())
             self.state.follow(now_ns())
-
-    async def _connect(self, node: NodeSamples) -> Connection:
-        target, config = node.target, self._config
-        return await psycopg.AsyncConnection.connect(
-            host=target.address,
-            port=target.port,
-            dbname=config.database,
-            user=config.user,
-            passfile=config.passfile,
-            connect_timeout=2,
-            application_name="outlast-exporter",
-            options=f"-c statement_timeout={int(LOOK_TIMEOUT_S * 1000)}",
-            autocommit=True,
-        )
 
     async def _look_at_managers(self) -> None:
         assert self._manager is not None

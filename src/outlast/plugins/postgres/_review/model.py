@@ -132,10 +132,6 @@ class FileSettings:
             for found in re.findall(pattern, re.sub(r"(?<!\S)#.*|^\s*[;!].*", "", line))
         ]
 
-    def under(self, other: FileSettings) -> FileSettings:
-        """Return these settings, overridden by others."""
-        return replace(self, entries=self.entries | other.entries)
-
 
 @dataclass(eq=False, slots=True, kw_only=True)
 class ReviewedNode:

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import Collection
-from typing import Final, cast
+from typing import Any, Final, cast
 
 import psycopg
 
@@ -57,6 +57,14 @@ class ProbedServers(ABC):
     ) -> Connection:
         """Connect to a node; see ``HasServers``."""
 
+    async def _query(self, node: str, query: str, timeout_s: float = LOOK_TIMEOUT_S) -> list[tuple[Any, ...]]:
+        """Return a query's rows over a new connection. Raises psycopg.Error, or OSError, which includes a timeout."""
+        connection = await self.connect(node, timeout_s=timeout_s)
+        try:
+            return await fetch_within(connection, query, timeout_s)
+        finally:
+            await connection.close()
+
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Sample a server over one connection until cancelled, and reconnect when that fails."""
         while True:
@@ -80,7 +88,7 @@ class ProbedServers(ABC):
         if view.primary is None:
             return "no primary"
         try:
-            ((transaction,),) = await _asked(self, view.primary, _MOVE)
+            ((transaction,),) = await self._query(view.primary, _MOVE)
             goal = await _position(self, view.primary)
         except (psycopg.Error, OSError, TimeoutError) as error:
             return f"cannot write to {view.primary}: {str(error).strip()}"
@@ -106,7 +114,7 @@ class ProbedServers(ABC):
     async def wall_clock_s(self, node: str) -> float:
         """Return the time of a node's server. Raises HostError."""
         try:
-            ((seconds,),) = await _asked(self, node, views.CLOCK, scaled(CLOCK_TIMEOUT_S))
+            ((seconds,),) = await self._query(node, views.CLOCK, scaled(CLOCK_TIMEOUT_S))
         except (psycopg.Error, OSError, TimeoutError) as error:
             raise HostError(f"{node}: {str(error).strip() or type(error).__name__}") from error
         return cast("float", seconds)
@@ -165,7 +173,9 @@ def _should_follow(node: NodeView) -> bool:
     return node.role in _SERVING and node.state not in _NOT_STREAMED
 
 
-async def _behind(cluster: HasServers, node: str, goal: tuple[int, int] | None, transaction: object) -> str:
+async def _behind(
+    cluster: ProbedServers, node: str, goal: tuple[int, int] | None, transaction: object
+) -> str:
     """Return what keeps a server from having reached goal, a (timeline, LSN), within ARRIVAL_S; "" once it has.
 
     Where positions are not shown, it has to see the primary's transaction instead.
@@ -182,7 +192,7 @@ async def _behind(cluster: HasServers, node: str, goal: tuple[int, int] | None, 
                     return ""
             else:
                 said = f"{node} has not replayed the primary's latest transaction"
-                if await _asked(cluster, node, sees) == [(True,)]:
+                if await cluster._query(node, sees) == [(True,)]:
                     return ""
         except (psycopg.Error, OSError, TimeoutError) as error:
             said = f"{node} is unreachable: {str(error).strip()}"
@@ -210,13 +220,3 @@ def _refuses_position(connection: Connection) -> bool:
     if {RECEIVER, RECOVERY} <= refused:  # a standby's timeline comes from one of these
         return True
     return TIMELINES in refused or bool(refused & POSITIONS)
-
-
-async def _asked(
-    cluster: HasServers, node: str, query: str, timeout_s: float = LOOK_TIMEOUT_S
-) -> list[tuple[object, ...]]:
-    connection = await cluster.connect(node, timeout_s=timeout_s)
-    try:
-        return await fetch_within(connection, query, timeout_s)
-    finally:
-        await connection.close()

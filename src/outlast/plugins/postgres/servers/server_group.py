@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import signal
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -120,12 +121,9 @@ class ServerGroup(ProbedServers):
 
     async def started_at(self, node: str) -> str | None:
         """Return when a node's server started; None when it does not answer."""
-        try:
-            async with await self.connect(node) as connection:
-                row = await (await connection.execute(_STARTED)).fetchone()
-        except (psycopg.Error, OSError, TimeoutError):
-            return None
-        return None if row is None else str(row[0])
+        with contextlib.suppress(psycopg.Error, OSError):
+            return str((await self._query(node, _STARTED))[0][0])
+        return None
 
     async def server_pids(self, node: str) -> list[int]:
         """Return the pids of a node's postmaster and of all its backends."""

@@ -1,0 +1,35 @@
+"""The exporter's connection to a server, a monitor or a balancer."""
+
+import asyncio
+from typing import Any
+
+import psycopg
+
+from outlast.plugins.monitoring.exporter.config import ExporterTarget
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S
+from outlast.plugins.postgres.servers.views import Connection, fetch_within
+
+
+class SqlProbe:
+    """Keeps a connection until a query fails. The keywords are those of ``psycopg.connect``."""
+
+    def __init__(self, target: ExporterTarget | None, **login: Any) -> None:
+        self._target = target
+        self._login = login | {"application_name": "outlast-exporter", "autocommit": True}
+        self._connection: Connection | None = None
+
+    async def rows(self, query: str) -> list[tuple[Any, ...]]:
+        """Return a query's rows. Raises psycopg.Error, or OSError, which includes a timeout."""
+        if self._target is None:
+            raise ConnectionError("the cluster has no such member")
+        if self._connection is None:
+            async with asyncio.timeout(LOOK_TIMEOUT_S):
+                self._connection = await psycopg.AsyncConnection.connect(
+                    host=self._target.address, port=self._target.port, **self._login
+                )
+        try:
+            return await fetch_within(self._connection, query, LOOK_TIMEOUT_S)
+        except (psycopg.Error, OSError):
+            self._connection.pgconn.finish()
+            self._connection = None
+            raise
