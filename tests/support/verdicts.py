@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from outlast.checkers.too_busy import TOO_BUSY, AsPlanned, is_by_time
+from outlast.checkers.too_busy import AsPlanned, is_by_time
 
 
 def assert_sound(findings: Sequence[Mapping[str, Any]]) -> None:
@@ -25,4 +25,4 @@ def assert_sound(findings: Sequence[Mapping[str, Any]]) -> None:
 def _is_excused(finding: Mapping[str, Any]) -> bool:
     name = finding["name"]
     on_time = name == AsPlanned.name or (is_by_time(name) and name != "experiment")
-    return on_time and finding["verdict"] == "invalid" and finding["summary"].startswith(TOO_BUSY)
+    return on_time and finding["verdict"] == "invalid" and finding.get("obstacle") == "overload"

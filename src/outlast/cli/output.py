@@ -91,7 +91,22 @@ def _check_outputs(sources: Sequence[str], html_file: str | None, junit_file: st
             raise ConfigError(
                 f"{file} is already used as an input or output, and would be overwritten", key=option
             )
+        if (
+            not file.startswith("/dev/")
+            and path.is_file()
+            and path.suffix not in (".html", ".htm", ".xml")
+            and not _is_markup(path)
+        ):
+            raise ConfigError(
+                f"{file} is not a report, and would be overwritten", key=option, hint="use another name"
+            )
         taken.add(path)
+
+
+def _is_markup(path: Path) -> bool:
+    with contextlib.suppress(OSError), path.open("rb") as file:
+        return file.read(5).lower() in (b"", b"<?xml", b"<!doc")
+    return False
 
 
 def write_file(path: str, text: str, *, private: bool = False) -> None:

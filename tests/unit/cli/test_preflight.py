@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -19,6 +20,7 @@ from outlast.faults.registry import faults
 from outlast.hosts import abilities
 from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService
+from outlast.report.html.write import write_html
 from outlast.routes.registry import with_route
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
@@ -232,3 +234,22 @@ def test_an_html_report_that_cannot_be_written_is_refused(arguments: str, messag
     done = outlast_in_process("drill", *arguments.split())
     assert done.code == USAGE
     assert message in " ".join(done.err.split())
+
+
+@pytest.mark.parametrize("option", ["--html", "--junit"])
+@pytest.mark.parametrize("command", ["drill primary-power-off", "assess patroni"])
+def test_a_report_never_replaces_a_file_that_is_no_report(command: str, option: str) -> None:
+    Path("app.py").write_text("print(1)\n")
+    done = outlast_in_process(*command.split(), option, "app.py")
+    assert (done.code, Path("app.py").read_text()) == (USAGE, "print(1)\n")
+    assert "app.py is not a report" in " ".join(done.err.split())
+
+
+def test_a_page_is_written_through_a_link_and_into_a_pipe() -> None:
+    Path("link.html").symlink_to("target.html")
+    write_html(Path("link.html"), "page")
+    assert Path("target.html").read_text() == "page"
+    os.mkfifo("pipe")
+    with os.fdopen(os.open("pipe", os.O_RDONLY | os.O_NONBLOCK)) as reader:
+        write_html(Path("pipe"), "page")
+        assert reader.read() == "page"

@@ -138,7 +138,9 @@ class LeaderChanges:
         said = f"{plural(len(changes), 'leader change')}, expected {wanted}"
         begun_ns = min((fault.started_ns for fault in history.faults), default=history.start_ns)
         left_s = (history.end_ns - begun_ns) / NS_PER_S
-        if at_least and not holds and left_s < self.model_s:
+        if at_least and not holds and any(fault.effective is False for fault in history.faults):
+            verdict, said = Verdict.INVALID, f"{said}; a fault did not take effect"
+        elif at_least and not holds and left_s < self.model_s:
             verdict = Verdict.INVALID
             said += (
                 f"; the workload ended {left_s:.1f} s after the first fault, but a failover may take "

@@ -9,14 +9,14 @@ from typing import Final
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
 from outlast.faults.process.agent_fault import AgentFault, agents
-from outlast.faults.process.process_signal import check_process, find, process_name
+from outlast.faults.process.process_signal import _OnProcesses, check_process, find, process_name
 from outlast.history.history import JSON
 from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster, Killable
+from outlast.systems.base import Cluster
 from outlast.systems.registry import system
 
 
-class CrashLoop(AgentFault):
+class CrashLoop(_OnProcesses, AgentFault):
     """It took effect when those that ran are gone and the killer lives, ready for the next."""
 
     name = "crash_loop"
@@ -30,14 +30,6 @@ class CrashLoop(AgentFault):
         ),
         Param("every_s", 2.0, "s", "interval between kills"),
     )
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a system that can tell its processes apart."""
-        return (
-            None
-            if isinstance(cluster, Killable)
-            else f"{cluster.spec.system} does not support process faults"
-        )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say how often to kill what."""

@@ -42,7 +42,15 @@ _WHICH = Param(
 )
 
 
-class ProcessSignal(Fault):
+class _OnProcesses(Fault):
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Needs a system that can tell its processes apart."""
+        if isinstance(cluster, Killable):
+            return None
+        return f"{cluster.spec.system} does not support process faults"
+
+
+class ProcessSignal(_OnProcesses):
     """Send number to a process; it took effect when the processes that were there are gone, or stopped."""
 
     mechanism = Mechanism.SIGNAL
@@ -53,14 +61,6 @@ class ProcessSignal(Fault):
         self.about = about
         self.number = number
         self.lasts = number is signal.SIGSTOP
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a system that can tell its processes apart."""
-        return (
-            None
-            if isinstance(cluster, Killable)
-            else f"{cluster.spec.system} does not support process faults"
-        )
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Refuse a process that a target does not have."""

@@ -11,15 +11,15 @@ from outlast.clusters.service_registry import process_ids, process_names
 from outlast.errors import ClusterError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
-from outlast.faults.process.process_signal import SERVER, has_manager, process_name
+from outlast.faults.process.process_signal import SERVER, _OnProcesses, has_manager, process_name
 from outlast.history.history import JSON, Ending
 from outlast.history.wording import plural
-from outlast.systems.base import Cluster, Killable
+from outlast.systems.base import Cluster
 from outlast.systems.registry import system
 from outlast.systems.wait import wait_for
 
 
-class StopAll(Fault):
+class StopAll(_OnProcesses):
     """SIGTERM to the manager of every target, which stops its server; healing starts them all."""
 
     name = "stop_all_start_all"
@@ -35,14 +35,6 @@ class StopAll(Fault):
         ),
     )
     on = "all"
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a system that can tell its processes apart."""
-        return (
-            None
-            if isinstance(cluster, Killable)
-            else f"{cluster.spec.system} does not support process faults"
-        )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse a timeout below one second."""

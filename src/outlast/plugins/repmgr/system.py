@@ -45,7 +45,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         }
 
     def illegal(self, spec: sdk.ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why the specification is invalid on any machine, or None."""
         return settings.illegal(spec) or pg.refused_parameters(spec, settings.find)
 
     def unavailable_reason(self, spec: sdk.ClusterSpec) -> str | None:
@@ -61,7 +61,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return "repmgr" if "repmgr" in spec.bin else super().server_build(spec)
 
     def ports(self, spec: sdk.ClusterSpec) -> Mapping[str, int]:
-        """Return what is published, by name: the port on the member's own host."""
+        """Return the port to publish for each member."""
         members: tuple[settings.Member, ...] = (*spec.nodes, *settings.witnesses(spec))
         return {member.name: pg.POSTGRES_PORT for member in members}
 
@@ -81,7 +81,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return cluster
 
     async def complete(self, cluster: RepmgrCluster, progress: sdk.Progress) -> None:
-        """Add the witness, start repmgrd on every member and wait until all are whole."""
+        """Add the witness, start repmgrd on every member and wait until all are healthy."""
         for witness in settings.witnesses(cluster.spec):
             progress(f"starting {witness.name}")
             await _add_witness(cluster, witness)

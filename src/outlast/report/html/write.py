@@ -62,7 +62,10 @@ def write_html(path: Path, text: str) -> None:
     """Write a page that is ready. Raises as write_page does."""
     check_page_file(path)
     try:
-        write_atomic(path, text)
+        if path.is_symlink() or (path.exists() and not path.is_file()):  # such as /dev/stdout
+            path.write_text(text, encoding="utf-8")
+        else:
+            write_atomic(path, text)
     except OSError as error:
         raise ConfigError(f"cannot write the file: {error.strerror}", file=str(path), key="--html") from error
 

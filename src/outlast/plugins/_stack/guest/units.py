@@ -13,6 +13,9 @@ from typing import Final, NamedTuple
 UNIT_DIRECTORIES: Final = ("/etc/systemd/system", "/usr/lib/systemd/system")
 BY_HAND: Final = "/etc/outlast/started-by-hand"
 """Lists the services that run, but that a reboot does not start."""
+_QUOTED: Final = r"""(?s:'([^']*)'|"((?:[^"\\]|\\.)*)")"""
+_VARIABLE: Final = rf"(?ms)^[ \t]*(\w+)[ \t]*=[ \t]*((?:{_QUOTED}[ \t]*)*)((?:[^\\\n]|\\.)*)"
+"""An assignment in an EnvironmentFile. Unlike in a shell, quotes count only at the start of the value."""
 _SECONDS: Final = {"ms": 0.001, "msec": 0.001, "m": 60, "min": 60, "minutes": 60, "h": 3600, "d": 86400}
 
 
@@ -58,10 +61,14 @@ class Unit:
         """Return its variables. read: returns a file's text, or "" if it is missing."""
         variables = dict(word.partition("=")[::2] for line in self.all("Environment") for word in split(line))
         for path in self.all("EnvironmentFile"):
-            text = read(path.lstrip("-")).replace("\\\n", "")
-            for name, value in re.findall(r"^[ \t]*(\w+)[ \t]*=(.*)", text, re.MULTILINE):
-                variables[name] = " ".join(split(value))
+            for name, quoted, *_, rest in re.findall(_VARIABLE, read(path.lstrip("-"))):
+                parts = (one or _unescaped(two, '["$`\\\\]') for one, two in re.findall(_QUOTED, quoted))
+                variables[name] = "".join(parts) + _unescaped(rest.rstrip(), ".")
         return variables
+
+
+def _unescaped(text: str, special: str) -> str:
+    return re.sub(rf"\\(?:\n|({special}))", r"\1", text)
 
 
 def split(line: str) -> list[str]:

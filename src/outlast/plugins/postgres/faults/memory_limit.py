@@ -15,7 +15,7 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import one_row
+from outlast.plugins.postgres.faults.sql_fault import SqlError, one_row
 from outlast.systems.base import Cluster, HasServers
 
 MIB: Final = 1024 * 1024
@@ -57,7 +57,7 @@ class MemoryLimit(AgentFault):
             try:
                 await one_row(cluster, target, _ASK, (asked,))
             except HostError as error:
-                if "memory" not in error.message:
+                if not isinstance(error, SqlError) or error.sqlstate != "53200":  # out_of_memory
                     return Effect(None, error.message)
             else:
                 return Effect(False, f"{target}: a query was able to allocate {asked:,} bytes")

@@ -39,18 +39,18 @@ class ThisMachine:
         return min(here, tuple(name for name in libraries if Path(name).name not in CONTRIB), key=len)
 
     def refused(self, major: int | None, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what PostgreSQL of a version says against parameters, by name."""
+        """Return the error for each parameter that this PostgreSQL version rejects."""
         install = _found(major)
         return {} if install is None else refusals(install, parameters)
 
     def refused_by_pgpool(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what the installed Pgpool-II says against settings, by name."""
+        """Return the error for each setting that the installed Pgpool-II rejects."""
         importer = IMPORTERS["pgpool"]
         assert isinstance(importer, ChecksSettings)
         return importer.refusals(parameters)
 
     def refused_by_pgbouncer(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what the installed PgBouncer says against settings, by name."""
+        """Return the error for each setting that the installed PgBouncer rejects."""
         return pgbouncer.refusals(parameters)
 
 
