@@ -67,7 +67,7 @@ def test_the_commands_that_need_no_lab_work(page: Path, tmp_path: Path) -> None:
 
 @pytest.mark.lab
 def test_the_first_tutorial_works(tmp_path: Path) -> None:
-    ManualReader(tmp_path).follow(examples(TUTORIALS[0]))
+    ManualReader(tmp_path, accepts_overload=True).follow(examples(TUTORIALS[0]))
 
 
 @pytest.mark.lab

@@ -58,6 +58,11 @@ def test_every_suite_runs_and_every_drill_runs_once_on_its_default_cluster() -> 
         (report("pass"), FAILS, "failed"),
         (report("pass", lateness={"too_busy": "busy"}), FAILS, "invalid"),
         (report("pass"), RACES, "passed"),
+        (
+            report("pass", run={"checks": report("fail")["checks"] + report("invalid", "rejoin")["checks"]}),
+            FAILS,
+            "invalid",
+        ),
     ],
 )
 def test_a_run_must_match_its_declaration(

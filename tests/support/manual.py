@@ -25,6 +25,7 @@ from program import outlast
 from verdicts import assert_sound
 from waiting import until
 
+from outlast.hosts.state import runs_folder
 from outlast.pace import scaled
 
 ROOT = Path(__file__).parents[2]
@@ -118,6 +119,10 @@ def _has_closed_quotes(command: str) -> bool:
     return True
 
 
+class OverloadError(Exception):
+    """A command's run was invalid because the machine was too busy. The release check repeats that page alone."""
+
+
 @dataclass
 class ManualReader:
     """Follows examples in a directory.
@@ -126,11 +131,13 @@ class ManualReader:
         directory: The working directory.
         replacements: Addresses on the page, and those of the test's own servers that take their place.
         programs: The directory that comes first in PATH.
+        accepts_overload: Whether to go on after a run that only overload made invalid.
     """
 
     directory: Path
     replacements: Mapping[str, str] = field(default_factory=dict)
     programs: Path = Path(sys.executable).parent
+    accepts_overload: bool = False
 
     def follow(self, steps: Iterable[ExampleFile | ExampleBlock], *, in_clone: bool = False) -> None:
         """Save the files and run the commands. Those that set up a checkout run only in a clone."""
@@ -152,7 +159,7 @@ class ManualReader:
         """Run a command and return its output, or None for a drill that only overload made invalid."""
         for shown, actual in self.replacements.items():
             command = command.replace(shown, actual)
-        log = self.directory / ".output"
+        log, earlier_runs = self.directory / ".output", set(runs_folder().glob("*/run.json"))
         environment = {**os.environ, "PATH": f"{self.programs}:{os.environ['PATH']}", "COLUMNS": "200"}
         with (
             log.open("w") as file,
@@ -174,8 +181,14 @@ class ManualReader:
                 process.kill()
         stated = re.search(r"# exits with (\d+)$", command)
         expected = int(stated[1]) if stated else 0
-        if (expected, code) == (0, 2) and command.startswith("outlast drill "):
-            assert_sound(outlast("report", "last", "--json").json["checks"])
+        if code == 2 != expected and (runs := set(runs_folder().glob("*/run.json")) - earlier_runs):
+            checks = [
+                one for run in runs for one in outlast("report", str(run.parent), "--json").json["checks"]
+            ]
+            assert any(one["obstacle"] == "overload" for one in checks), f"{command}\n{log.read_text()}"
+            if not (self.accepts_overload and expected == 0):
+                raise OverloadError(command)
+            assert_sound(checks)
             return None
         assert code == expected, f"{command}\nexited with {code}\n{log.read_text()}"
         return log.read_text()

@@ -57,6 +57,9 @@ def judge_test(report: Report, declared: Declaration | None) -> Outcome:
         return "invalid", detail
     if declared and failed - declared.checks:
         return "failed", f"the drill does not declare this failure: {detail}"
+    expected = (report.get("expected") or {}).get("checks", ())
+    if any(one["verdict"] not in ("pass", "fail") and one["name"] not in expected for one in run["checks"]):
+        return "invalid", detail
     if declared and declared.checks and not failed:
         if declared.is_race:
             return "passed", "this run missed the race"
@@ -74,7 +77,7 @@ def _problems(report: Report) -> str:
 def judge_alerts(report: Report) -> Outcome:
     """Judge the alerts drill, which passes even if it had to skip some alerts."""
     if report["verdict"] != "pass":
-        return "failed", f"verdict: {report['verdict']}"
+        return "failed" if report["verdict"] == "fail" else "invalid", f"verdict: {report['verdict']}"
     skipped = "; ".join(f"{row['alert']}: {row['skipped']}" for row in report["alerts"] if row["skipped"])
     return "skipped" if skipped else "passed", skipped
 
@@ -97,6 +100,8 @@ def judge_pytest(junit: str, exit_code: int) -> Outcome:
     root = ElementTree.fromstring(junit)
     if exit_code:
         problems = (*root.iter("failure"), *root.iter("error"))
-        return "failed", "; ".join(one.get("message", "") for one in problems) or f"exit code {exit_code}"
+        messages = [one.get("message", "") for one in problems] or [f"exit code {exit_code}"]
+        is_overload = all(message.startswith("manual.OverloadError:") for message in messages)
+        return "invalid" if is_overload else "failed", "; ".join(messages)
     skipped = root.find(".//skipped")
     return ("passed", "") if skipped is None else ("skipped", skipped.get("message", ""))

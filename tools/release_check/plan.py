@@ -31,6 +31,9 @@ ALONE_SUITES = ("drivers", "isolation", "raft-cascading", "raft-failure")
 ALONE_GUIDES = ("readme", "assess", "failure-rates", "driver-settings")
 """These start several labs themselves, or run one of those suites."""
 
+OPTIONS = {"minor-upgrade": ("--bin=patroni=/usr/bin/patroni", "--set=version=15")}
+"""Drills that cannot run without an option, and so run outside their suite. ``make systems`` installs that Patroni."""
+
 WHOLE_SUITE_TESTS_MAX = 15
 PART_TESTS = 4
 """A longer suite runs in parts of this size, so that an interruption loses little."""
@@ -66,6 +69,7 @@ class Item:
 def product_items() -> list[Item]:
     """Return the suites' tests, the drills that no suite runs on their default cluster, and the assessments."""
     items = [item for name in suite_names() if name not in ELSEWHERE for item in _tests(load_suite(name))]
+    items = [item for item in items if item.test not in OPTIONS]
     covered = {item.drill for item in items}.union(*(drill_suites()[name] for name in ELSEWHERE))
     items += [
         Item("drill", name, load_drill(name).duration_s + LAB_S, drill=name)
@@ -119,7 +123,7 @@ def command(batch: Sequence[Item], junit: Path) -> list[str]:
     kind, target = batch[0].kind, batch[0].target
     if kind == "guide":
         return [*PYTEST, f"{MANUAL_TESTS}::{target}", f"--junitxml={junit}"]
-    arguments = [OUTLAST, kind, target, "--json"]
+    arguments = [OUTLAST, kind, target, "--json", *OPTIONS.get(target, ())]
     if kind == "assess":
         arguments += ["--profile=fast", "--set=sync=off", "--budget=30m"]
     if kind == "suite":

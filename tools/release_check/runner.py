@@ -60,9 +60,11 @@ def fingerprint(*paths: str) -> str:
 
 
 def fingerprints() -> dict[str, str]:
-    """Return the fingerprint for each kind of item. A guide's result also depends on the manual."""
-    source = fingerprint("src")
-    manual = fingerprint("README.md", "docs", "examples")
+    """Return the fingerprint for each kind of item. A guide's result also depends on the pages and their tests."""
+    source = fingerprint("src", "pyproject.toml", "tools/release_check/judge.py")
+    manual = fingerprint(
+        "README.md", "docs/*.md", ":!docs/reference", ":!docs/contributing", "examples", "tests/*manual.py"
+    )
     return {"suite": source, "drill": source, "assess": source, "guide": f"{source}+{manual}"}
 
 
@@ -219,7 +221,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument(
         "patterns", nargs="*", metavar="ITEM", help="such as guide, suite/tls, disk-full or 'raft-*'"
     )
-    parser.add_argument("--jobs", type=int, default=3, help="commands at once (default: 3)")
+    parser.add_argument("--jobs", type=int, default=4, help="commands at once (default: 4)")
     parser.add_argument(
         "--retry-failed", action="store_true", help="the summary still lists the earlier failure"
     )
@@ -236,13 +238,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
             parser.error(f"no item matches {pattern!r}; --status lists those that have not passed")
     items = [item for item in known if any(matches(item, pattern) for pattern in options.patterns or ["*"])]
 
-    options.results.mkdir(parents=True, exist_ok=True)
     results, started = Results(options.results.resolve()), time.monotonic()
     final = ("passed",) if options.retry_failed else ("passed", "failed")
     pending = [item for item in items if results.status(item) not in final]
     estimate_s = sum(item.estimate_s / (1 if item.alone else options.jobs) for item in pending)
     print(f"{len(pending)} of {len(items)} items to run, in roughly {estimate_s / 60:.0f} min", flush=True)
     if not options.status:
+        options.results.mkdir(parents=True, exist_ok=True)
         try:
             asyncio.run(run_items(pending, results, options.jobs))
         except KeyboardInterrupt:
