@@ -70,7 +70,8 @@ def test_what_is_wrong_beside_the_weakness_fails_the_suite() -> None:
 
 
 def test_what_a_busy_machine_kept_from_being_judged_makes_a_weakness_no_less_found() -> None:
-    report = tell(run("fail", lost_writes="fail", outage="invalid"), MUST)
+    lost, outage = run("fail", lost_writes="fail", outage="invalid").checks
+    report = tell(run_of("d", "fail", lost, replace(outage, obstacle="overload")), MUST)
     assert (report.verdict, outcome(report)) == ("pass", FOUND)
     assert "outage it was" in report.checks[0].summary
 
@@ -88,6 +89,11 @@ def test_a_weakness_is_not_found_by_an_experiment_that_went_wrong(name: str, ver
     report = tell(run("fail", 0, lost_writes="fail", **{name: verdict}), MUST)
     assert (report.verdict, outcome(report)) == (verdict, UNPROVEN)
     assert f"{name} it was" in report.checks[0].summary
+
+
+@pytest.mark.parametrize(("undecided", "verdict"), [("replicas_equal", "unknown"), ("split_brain", "pass")])
+def test_an_undecided_check_is_excused_only_if_it_may_fail(undecided: str, verdict: str) -> None:
+    assert tell(run("fail", 0, lost_writes="fail", **{undecided: "unknown"}), MUST).verdict == verdict
 
 
 def test_a_known_defect_that_is_not_found_fails_the_track_record_and_nothing_else() -> None:

@@ -20,6 +20,7 @@ FOUND: Final = "expected fail: found"
 NOT_FOUND: Final = "expected fail: not found"
 TOLD: Final = "expected outcome: found"
 UNPROVEN: Final = "this run is inconclusive"
+_OF_EXPERIMENT: Final = frozenset({"fault_effects", "experiment"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,15 +51,6 @@ def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
     ]
 
 
-def _spoils_experiment(check: CheckResult) -> bool:
-    """Whether a check says that the faults were not as planned, that Outlast failed, or that the lab differs."""
-    return (
-        check.name in ("fault_effects", "experiment", DIFFERENCES_CHECK)
-        and check.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
-        and check.obstacle != "overload"
-    )
-
-
 def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
     """Return what a drill is expected to find on a cluster; None: nothing."""
     known = system(spec.system).weaknesses
@@ -69,8 +61,8 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
     """Return a test's report as its suite shows it. It is unchanged if nothing is expected or the test was skipped.
 
     If only the expected checks failed, the verdict is ``pass``, even where overload kept other checks from being
-    judged. ``expectation`` then holds the reason, and the run's own verdict and checks. If the experiment itself went
-    wrong, the failure may have another cause than the weakness, and the test gets the verdict of that check.
+    judged. ``expectation`` then holds the reason, and the run's own verdict and checks. If another check is undecided
+    for any other reason, it may hide a second failure, and the test gets the verdict of that check.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member
@@ -84,7 +76,10 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
         return replace(member, expectation=Expectation(NOT_FOUND, _document(expected)))
     if member.verdict is Verdict.FAIL and wrong and not set(wrong) & set(others):
         figures = "; ".join(f"{check.name}: {check.summary}" for check in failed)
-        if spoilt := [check.verdict for check in failed if _spoils_experiment(check)]:
+        undecided = [one for one in failed if one.verdict is not Verdict.FAIL and one.obstacle != "overload"]
+        if spoilt := [
+            one.verdict for one in undecided if one.name not in set(expected.checks) - _OF_EXPERIMENT
+        ]:
             finding = Finding("expected_finding", worst(spoilt), f"{UNPROVEN}: {figures}")
             return _judged_by(member, expected, finding, UNPROVEN)
         finding = Finding("expected_finding", Verdict.PASS, f"{FOUND}: {figures}", value=", ".join(wrong))
