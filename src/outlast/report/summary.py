@@ -13,8 +13,8 @@ from typing import Final
 from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes.cause import Cause, QuotedLine
-from outlast.checkers.durability._split_wording import CONCURRENT, split_brain_clause
 from outlast.checkers.durability.lost_writes import _by_path
+from outlast.checkers.durability.split_brain import _CONCURRENT, _split_brain_clause
 from outlast.history._programs import HEADLINE
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
@@ -200,7 +200,7 @@ def _failure(check: CheckResult) -> str:
         return f"Data loss: {missing} missing{where}" + (f" (limit: {limit:,})." if limit else ".")
     if check.name == "split_brain":
         lasted = f" for {rounded_seconds(value)}" if value else ""
-        return f"Split brain: {split_brain_clause(check.anomalies, _details(check))}{lasted}."
+        return f"Split brain: {_split_brain_clause(check.anomalies, _details(check))}{lasted}."
     if check.name == "outage" and value is not None and limit is not None:
         if _details(check).get(NEW_CONNECTIONS):
             lasted = ("" if _details(check)["ended"] else "at least ") + seconds_beside(value, limit)
@@ -335,8 +335,8 @@ def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
     stated = f"at most {_limit_seconds(limit)}" if limit else ""
     if lasted_s or check.anomalies or check.verdict is Verdict.FAIL:
         both = next((period for period in run.two_primaries if len(period.committed or ()) == 2), None)
-        detail = split_brain_clause(check.anomalies, _details(check))
-        if _details(check).get(CONCURRENT, both is not None):
+        detail = _split_brain_clause(check.anomalies, _details(check))
+        if _details(check).get(_CONCURRENT, both is not None):
             detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
         return Statement(
             label, seconds_beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict

@@ -29,9 +29,8 @@ from outlast.systems.base import Cluster
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.safety import ConfinesLoad
 from outlast.workloads import WORKLOADS
-from outlast.workloads._connections import ProbesConnections
 from outlast.workloads._programs import ProgramRun, RunsProgram
-from outlast.workloads.base import Companion, LoadContext, Workload
+from outlast.workloads.base import Companion, LoadContext, Workload, _ProbesConnections
 from outlast.workloads.config import CLIENT_HOST as CLIENT_HOST
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
 from outlast.workloads.traits import has_writes
@@ -221,7 +220,7 @@ class Load:
         writers = [
             one for one in configs if has_writes(workload) and not one.reads_only and not _is_probe(one)
         ]
-        if writers and self._connections is None and isinstance(workload, ProbesConnections):
+        if writers and self._connections is None and isinstance(workload, _ProbesConnections):
             configs[configs.index(writers[0])] = await workload._with_connection_probe(context, spec, writers)
             self._connections = ConnectionWatch(context.folder)
         host, forks = context.host, False

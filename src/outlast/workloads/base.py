@@ -11,9 +11,11 @@ from itertools import count
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, cast, runtime_checkable
 
+from outlast.config import WorkloadSpec
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
 from outlast.moved import moved_names
+from outlast.workloads.config import WorkerConfig
 from outlast.workloads.parameters import Parameter, parse_all, untyped
 
 if TYPE_CHECKING:
@@ -311,6 +313,17 @@ def as_workload(part: Any) -> Workload:
 def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, Any]:
     """Return a workload's parameters: the given values, and the defaults of the others. Raises ConfigError."""
     return as_workload(workload).resolve(given)
+
+
+@runtime_checkable
+class _ProbesConnections(Protocol):
+    """A workload whose worker can run the connection probe. A run has at most one such probe."""
+
+    async def _with_connection_probe(
+        self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
+    ) -> WorkerConfig:
+        """Prepare the probe, and return the first of the workers that write through the route, set to run it."""
+        ...
 
 
 if not TYPE_CHECKING:

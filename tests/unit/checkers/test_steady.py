@@ -81,6 +81,11 @@ def test_a_load_too_short_for_a_failover_proves_nothing_of_one() -> None:
     assert "the workload ended 8.0 s after the first fault, but a failover may take 30 s" in found.summary
 
 
+def test_no_failover_is_owed_after_a_fault_that_did_not_take_effect() -> None:
+    history = replace(led((0, "n1", 1)), faults=(replace(fault(2), effective=False),))
+    assert LeaderChanges(1, 5).check(history, 0).verdict == Verdict.INVALID
+
+
 def test_a_limit_of_no_changes_fails_on_one_however_short_the_load() -> None:
     found = LeaderChanges(0, 30).check(led((0, "n1", 1), (4, "n2", 2)), 0)
     assert (found.verdict, found.margin) == (Verdict.FAIL, -1)

@@ -107,6 +107,23 @@ def test_a_unit_is_read_with_its_template_drop_ins_and_variables():
     assert unit.seconds("RestartSec", default=0) == 65
 
 
+@pytest.mark.parametrize(
+    ("written", "value"),
+    [
+        ('{"a":  "b"}', '{"a":  "b"}'),
+        ("  it's # kept \r", "it's # kept"),
+        ("'a' \"b\" c", "abc"),
+        ("'one\nB=\\two'", "one\nB=\\two"),
+        (r'"\" \$ \n \\"', '" $ \\n \\'),
+        ("a\\\nb\\ c", "ab c"),
+        ("", ""),
+    ],
+)
+def test_an_environment_file_is_quoted_as_systemd_reads_it(written, value):
+    files = {"/etc/systemd/system/a.service": "EnvironmentFile=/a\n", "/a": f"# X=1\nA={written}\nZ=z"}
+    assert load_unit("a", files, files.get, "db1").environment(files.get) == {"A": value, "Z": "z"}
+
+
 def test_the_proof_of_the_seal_fails_outside_it(tmp_path):
     found = breaches(tmp_path, str(Path("/proc/self/ns/net").readlink()))
     assert {

@@ -64,6 +64,9 @@ _HARMLESS: Final = re.compile(
     r"Group|Alias|Limit\w+|OOMScoreAdjust|Nice|IOScheduling\w+|Standard(Output|Error)|Syslog\w+|UMask|NotifyAccess"
     r"|\w+DirectoryMode|RuntimeDirectoryPreserve|RequiresMountsFor|BindReadOnlyPaths|TasksMax|ReloadPropagatedFrom"
 )
+_PATRONI_VARIABLE: Final = re.compile(
+    r"PATRONI_(?:(POSTGRESQL|RESTAPI|ETCD3?|CONSUL|ZOOKEEPER|RAFT)_(\w+)|(NAME|SCOPE))"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,3 +211,18 @@ def _note_unit(stack: Stack, host: StackHost, unit: Unit) -> None:
                 line=one.line,
                 decisive=not _HARMLESS.fullmatch(key),
             )
+
+
+def with_variables(document: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
+    """Return Patroni's configuration with the names, addresses and paths that its variables override."""
+    settings = dict(document)
+    for name, value in variables.items():
+        if not value or not (setting := _PATRONI_VARIABLE.fullmatch(name)):
+            continue
+        section, key, top = (part.lower() for part in setting.groups(""))
+        if top:
+            settings[top] = value
+        else:
+            written = settings.get(section)
+            settings[section] = {**(written if isinstance(written, Mapping) else {}), key: value}
+    return settings

@@ -7,17 +7,17 @@ receiving shows no lag. So the primary commits an empty transaction, and a stand
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, Protocol, runtime_checkable
 
 import psycopg
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import UnavailableError
 from outlast.pace import scaled, scaled_deadline_ns
-from outlast.plugins.attached._eligibility import Eligibility, ReportsEligibility
 from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
 from outlast.plugins.postgres.servers.sighting import one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
@@ -178,3 +178,29 @@ async def _test(cluster: AttachedServers, primary: str, name: str, found: Failov
 async def _row(connection: Connection, query: str) -> tuple[Any, ...]:
     (row,) = await fetch_within(connection, query, scaled(REPLAY_S))
     return row
+
+
+@dataclass(slots=True)
+class Eligibility:
+    """The attached nodes that a manager would not promote now.
+
+    Attributes:
+        barred: Those that are configured never to be promoted.
+        absent: Those that it does not list as members.
+        asynchronous: Those that it does not list as synchronous standbys, if it promotes no others.
+        settle_s: How long it can take to list a standby that has just begun to stream.
+    """
+
+    barred: set[str] = field(default_factory=set)
+    absent: set[str] = field(default_factory=set)
+    asynchronous: set[str] = field(default_factory=set)
+    settle_s: float = 0.0
+
+
+@runtime_checkable
+class ReportsEligibility(Protocol):
+    """A manager that does not promote every streaming standby."""
+
+    async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
+        """Return its view of the nodes. Raises OSError or psycopg.Error when it does not answer."""
+        ...

@@ -10,9 +10,9 @@ from pydantic import JsonValue
 
 from outlast.plugins.compose.editing import RECREATE, with_variables
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr._fence import fence_command
 from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
 from outlast.plugins.repmgr.importer import RepmgrImporter
+from outlast.plugins.repmgr.settings import _fence_command
 from outlast.sdk import ConfigError, Source
 
 _FENCE: Final = "child_nodes_disconnect_command"
@@ -59,7 +59,7 @@ def _fence_steps(change: pg.SettingsChange) -> Iterator[str]:
     stated = _stated_paths(change)
     files = stated or {"the repmgr.conf of every node": {}}
     for file, paths in files.items():
-        command = fence_command(*(paths.get(name, name.upper()) for name in _PATHS))
+        command = _fence_command(*(paths.get(name, name.upper()) for name in _PATHS))
         step = f"In {file}, set: {_FENCE}={pg.quote(command)}"
         yield step if len(paths) == len(_PATHS) else pg.untested(step)
     for name, meaning in _PATHS.items():

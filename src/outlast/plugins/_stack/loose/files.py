@@ -18,8 +18,7 @@ from outlast.plugins._stack.directory import BYTES_MAX, read_file
 from outlast.plugins._stack.gaps import code_of
 from outlast.plugins._stack.guest.units import Unit
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
-from outlast.plugins._stack.patroni_variables import with_variables
-from outlast.plugins._stack.services import HostService, services_of
+from outlast.plugins._stack.services import HostService, services_of, with_variables
 from outlast.plugins.postgres.importers._other_files import _OWN_FILE, _files_below, is_document
 from outlast.sdk import ConfigError, Source
 

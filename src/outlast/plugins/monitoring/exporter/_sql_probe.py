@@ -15,7 +15,7 @@ class SqlProbe:
 
     def __init__(self, target: ExporterTarget | None, **login: Any) -> None:
         self._target = target
-        self._login = login | {"application_name": "outlast-exporter", "autocommit": True}
+        self._login: dict[str, Any] = login | {"application_name": "outlast-exporter", "autocommit": True}
         self._connection: Connection | None = None
 
     async def rows(self, query: str) -> list[tuple[Any, ...]]:

@@ -28,6 +28,7 @@ from outlast.plugins.postgres.editing.editor import (
 )
 from outlast.plugins.postgres.editing.postgresql_conf import _flush, needs_restart
 from outlast.plugins.postgres.editing.yaml_text import with_values
+from outlast.plugins.postgres.importers.kubernetes import lookup
 
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
 WATCHDOG_DEVICE: Final = untested(
@@ -81,9 +82,7 @@ def node_tags(change: SettingsChange) -> dict[str, dict[Path, JsonValue]]:
 
 def value_at(document: object, path: Path) -> object:
     """Return the value at a path of mappings, or None."""
-    for key in path:
-        document = document.get(key) if isinstance(document, Mapping) else None
-    return document
+    return lookup(document, *path)
 
 
 def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:

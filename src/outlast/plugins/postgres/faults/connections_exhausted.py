@@ -12,14 +12,14 @@ from outlast.faults.base import Effect, Fault, Injection
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import one_row, rows
+from outlast.plugins.postgres.faults.sql_fault import _OnServers, one_row, rows
 from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster, HasServers
+from outlast.systems.base import Cluster
 
 _REFUSALS: Final = ("too many clients", "remaining connection slots are reserved", "timeout", "timed out")
 
 
-class ConnectionsExhausted(AgentFault):
+class ConnectionsExhausted(_OnServers, AgentFault):
     """As many connections as the server allows. Those that are open live on; nobody else gets in.
 
     Not the manager either: a slot is taken before the server knows who asks.
@@ -29,10 +29,6 @@ class ConnectionsExhausted(AgentFault):
     module = "outlast.plugins.postgres.faults.host_agents"
     about = "use up all connection slots on a server, so that new clients are rejected"
     scope = Scope.SERVERS
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs servers to connect to."""
-        return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say where and how many."""

@@ -15,8 +15,8 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import SqlError, one_row
-from outlast.systems.base import Cluster, HasServers
+from outlast.plugins.postgres.faults.sql_fault import SqlError, _OnServers, one_row
+from outlast.systems.base import Cluster
 
 MIB: Final = 1024 * 1024
 _ASK: Final = "SELECT length(repeat('x', %s))"
@@ -24,17 +24,13 @@ REPEAT_BYTES_MAX: Final = 900 * MIB
 """PostgreSQL's own limit for one value is 1 GB."""
 
 
-class MemoryLimit(AgentFault):
+class MemoryLimit(_OnServers, AgentFault):
     """It bit when a statement that needs more than the headroom fails for want of memory."""
 
     name = "memory_limit"
     about = "limit the memory of a host's processes, so that allocations fail"
     params = (Param("headroom_bytes", 32 * MIB, "bytes", "additional memory that each process may allocate"),)
     scope = Scope.SERVERS
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Its proof is a statement."""
-        return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say how much they may still take."""

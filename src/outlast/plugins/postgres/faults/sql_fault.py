@@ -31,16 +31,18 @@ class SqlError(TargetError):
         self.is_away = self.sqlstate is None or self.sqlstate.startswith(("08", "53", "57"))
 
 
-class SqlFault(Fault):
+class _OnServers(Fault):
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Needs PostgreSQL servers, because SQL injects or verifies it."""
+        return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
+
+
+class SqlFault(_OnServers):
     """A fault that is asked of a server, in SQL."""
 
     mechanism = Mechanism.SQL
     needs_servers = True
     scope = Scope.NODES
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs servers to connect to."""
-        return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 
 
 async def rows(

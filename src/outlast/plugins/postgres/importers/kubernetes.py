@@ -48,7 +48,7 @@ class Resource:
         return At(self.file, self.document.place(("kind",)).line, f"kind: {self.text('kind')}")
 
 
-def lookup(data: object, *path: str) -> object:
+def lookup(data: object, *path: str | int) -> object:
     """Return the value at a path of nested mappings, or None."""
     for key in path:
         data = data.get(key) if isinstance(data, Mapping) else None

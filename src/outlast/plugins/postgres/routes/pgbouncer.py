@@ -24,6 +24,7 @@ from outlast.plugins.postgres.routes.connection import view
 from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT, HaproxyRoute
 from outlast.plugins.postgres.section import PGBOUNCER_SECTION
 from outlast.plugins.postgres.servers.answering import answers_query
+from outlast.plugins.postgres.servers.bootstrap import identifier
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import text
 from outlast.routes.base import services_of
@@ -205,8 +206,4 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
 
 def userlist(passwords: Mapping[str, str]) -> str:
     """Return PgBouncer's file of users. Passwords in clear: it must log in to the servers with them."""
-    return "".join(f"{_quoted(user)} {_quoted(word)}\n" for user, word in passwords.items())
-
-
-def _quoted(text: str) -> str:
-    return '"' + text.replace('"', '""') + '"'
+    return "".join(f"{identifier(user)} {identifier(word)}\n" for user, word in passwords.items())

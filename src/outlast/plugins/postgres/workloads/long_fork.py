@@ -13,7 +13,6 @@ Source: jepsen.tests.long-fork; Kingsbury, "Amazon RDS for PostgreSQL 17.4" (Jep
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
@@ -22,7 +21,7 @@ from typing import ClassVar, Final
 from outlast.clock import now_ns
 from outlast.history.op import NONE
 from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import number
+from outlast.plugins.postgres.workloads.micro_ops import _text, number
 from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
 from outlast.workloads.base import Answers, Invocation, Options, Txn
 from outlast.workloads.parameters import Parameter, small_int
@@ -88,7 +87,3 @@ def _read(slice_: int, writers: int) -> Invocation:
 
     asked = _text([["r", key, None] for key in keys])
     return Invocation(NONE, [], None, Txn("txn", (TxnStep(_READ, (number(slice_),)),), asked, told))
-
-
-def _text(mops: list[list[object]]) -> str:
-    return json.dumps(mops, separators=(",", ":"))
