@@ -92,7 +92,7 @@ test-kubernetes: ## run drills on a local three-node Kubernetes (needs root); AL
 	@sh tools/systems.sh --kubernetes
 	@$(PYTEST) --durations 10 $(if $(ALL),,-m "not slow") tests/kubernetes
 
-release-check: dev ## run every shipped drill, suite and guide, and assess each manager; resumes where it stopped
+release-check: dev ## run the shipped drills, suites and guides, and assess each manager; resumes where it stopped
 	@$(BIN)/python -m tools.release_check $(ARGS)
 
 proof: dev ## run the slow tests, and the randomised tests with many more cases (takes hours)

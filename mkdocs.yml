@@ -69,6 +69,7 @@ nav:
       - reference/workloads.md
       - reference/checks.md
       - reference/python.md
+      - reference/sdk.md
       - reference/postgres-sdk.md
       - reference/schemas.md
       - reference/json.md

@@ -174,6 +174,16 @@ def python() -> str:
     return f"# Python API\n\n{how}\n\n" + "".join(f"::: outlast.{name}\n\n" for name in (*names, *judged))
 
 
+def sdk() -> str:
+    """Return the interface for plugins, from its stub."""
+    names = re.findall(r"from (outlast\S+) import (\w+)", (ROOT / "src/outlast/sdk.pyi").read_text())
+    body = "".join(
+        f"::: {module}.{name}\n    options: {{show_root_full_path: false}}\n\n" for module, name in names
+    )
+    how = "Import these names from `outlast.sdk`. See [Write a plugin](../contributing/plugins.md)."
+    return f"# Plugin SDK\n\n{how}\n\n{body}"
+
+
 def postgres_sdk() -> str:
     """Return the interface for PostgreSQL managers, in the sections of its stub."""
     stub = (ROOT / "src/outlast/plugins/postgres/sdk.pyi").read_text()
@@ -196,6 +206,7 @@ REFERENCE: Final[Mapping[str, Callable[[], str]]] = {
     "isolation-levels": isolation_levels,
     "schemas": schemas,
     "python": python,
+    "sdk": sdk,
     "postgres-sdk": postgres_sdk,
 }
 
