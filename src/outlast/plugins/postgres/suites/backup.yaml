@@ -3,10 +3,10 @@ title: Point-in-time recovery, restores across a failover, and broken WAL archiv
 cases:
   - name: archive-silent
     title: Restore after archive_command reported success without archiving anything
-    drill: point-in-time
+    drill: archive-gap
     system: patroni
-    settings: [postgresql.parameters.archive_command=/bin/true]
+    settings: [timeline.1.fault=archive_silent, postgresql.parameters.archive_timeout=2s]
     expected:
-      checks: [restorable, fault_effects]
+      checks: [restorable]
       why: PostgreSQL trusts the exit status of archive_command, so it recycles WAL that was never archived
       must: true
