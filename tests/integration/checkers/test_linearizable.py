@@ -73,7 +73,7 @@ def random_history(rng: random.Random) -> tuple[str, Ops, list[Op]]:
     model = rng.choice(sorted(name for name, spec in MODELS.items() if not spec.owned))
     functions = sorted(MODELS[model].functions - {"remove", "increment", "inc", "dec", "decrement"})
     functions = ["txn"] if model == "multi-register" else functions
-    reads = ("read", "get", "dequeue")
+    reads = ("read", "get", "dequeue", "pop")
     pairer = EventPairer()
     rows: list[tuple[Call, int, int | None]] = []
     waiting: dict[int, tuple[str, Any, int]] = {}
