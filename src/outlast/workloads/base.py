@@ -11,11 +11,9 @@ from itertools import count
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, cast, runtime_checkable
 
-from outlast.config import WorkloadSpec
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
 from outlast.moved import moved_names
-from outlast.workloads.config import WorkerConfig
 from outlast.workloads.parameters import Parameter, parse_all, untyped
 
 if TYPE_CHECKING:
