@@ -111,3 +111,21 @@ def test_a_crash_is_a_failure(tmp_path: Path) -> None:
     exit_code = asyncio.run(runner.execute([sys.executable, "-c", "1 / 0"], tmp_path, 60))
     status, detail = runner.outcome(plan.Item("drill", "switchover", 1), tmp_path, exit_code)
     assert status == "failed" and "ZeroDivisionError" in detail
+
+
+@pytest.mark.parametrize(
+    ("test", "status", "exit_code"),
+    [("citus-worker", "skipped", 0), ("citus-worker", "failed", 1), ("other", "skipped", 1)],
+)
+def test_only_the_listed_tests_may_be_skipped(test, status, exit_code, tmp_path, monkeypatch, capsys) -> None:
+    items = [plan.Item("suite", "failover", 1, test="lag"), plan.Item("suite", "patroni", 1, test=test)]
+    monkeypatch.setattr(plan, "product_items", lambda: items)
+    monkeypatch.setattr(plan, "guide_items", list)
+    monkeypatch.setattr(runner, "fingerprint", lambda *_: "code")
+    for item, result in zip(items, ("passed", status), strict=True):
+        runner.Results(tmp_path).add(runner.Result(item.name, "code", result, "the reason", 1, ""))
+    assert runner.main(["--results", str(tmp_path), "--status"]) == exit_code
+    summary = capsys.readouterr().out.partition("== Results")[2]
+    assert f"suite/patroni/{test} (1 s) the reason" in summary
+    assert "failover: --profile=fast" in summary
+    assert ("1 of its tests could not run" in summary) == (exit_code == 0)

@@ -13,4 +13,4 @@ from manual import GUIDES, ManualReader, examples
 @pytest.mark.timeout(600)
 def test_the_guide_works(database: Database, tmp_path: Path) -> None:
     database.set_synchronous(True)
-    ManualReader(tmp_path, accepts_overload=True).follow(examples(GUIDES["kubernetes"]))
+    ManualReader(tmp_path).follow(examples(GUIDES["kubernetes"]))

@@ -31,8 +31,24 @@ ALONE_SUITES = ("drivers", "isolation", "raft-cascading", "raft-failure")
 ALONE_GUIDES = ("readme", "assess", "failure-rates", "driver-settings")
 """These start several labs themselves, or run one of those suites."""
 
-OPTIONS = {"minor-upgrade": ("--bin=patroni=/usr/bin/patroni", "--set=version=15")}
-"""Drills that cannot run without an option, and so run outside their suite. ``make systems`` installs that Patroni."""
+OPTIONS = {
+    "minor-upgrade": ("--bin=patroni=/usr/bin/patroni", "--set=version=15"),  # from `make systems`
+    "failover": ("--profile=fast",),  # Patroni's default ttl can miss the 30 s that these two suites allow
+    "integration": ("--profile=fast",),
+    ALERTS_DRILL: ("--system=patroni-3dcs", "--profile=fast"),  # a cluster on which every alert can fire
+    GROWTH_SUITE: (f"--duration={GROWTH_S}s", "--set=checks={outage_s: 15s}"),
+}
+"""Suites and drills that do not run with their defaults. The summary lists them."""
+OUTSIDE_SUITE = ("minor-upgrade",)
+"""Drills whose options do not suit the rest of their suite."""
+MAY_SKIP = frozenset(
+    f"suite/patroni/{test}"
+    for test in (
+        *("strict-keeps-names", "strict-quorum-keeps-names", "failover-slots-back", "race-backoff"),
+        *("citus-coordinator", "citus-worker", "citus-lost-worker"),
+    )
+)
+"""These need Patroni's main branch or Citus, which Debian does not package. Any other skip fails the check."""
 
 WHOLE_SUITE_TESTS_MAX = 15
 PART_TESTS = 4
@@ -69,7 +85,7 @@ class Item:
 def product_items() -> list[Item]:
     """Return the suites' tests, the drills that no suite runs on their default cluster, and the assessments."""
     items = [item for name in suite_names() if name not in ELSEWHERE for item in _tests(load_suite(name))]
-    items = [item for item in items if item.test not in OPTIONS]
+    items = [item for item in items if item.test not in OUTSIDE_SUITE]
     covered = {item.drill for item in items}.union(*(drill_suites()[name] for name in ELSEWHERE))
     items += [
         Item("drill", name, load_drill(name).duration_s + LAB_S, drill=name)
@@ -128,8 +144,4 @@ def command(batch: Sequence[Item], junit: Path) -> list[str]:
         arguments += ["--profile=fast", "--set=sync=off", "--budget=30m"]
     if kind == "suite":
         arguments += ["--only", ",".join(item.test for item in batch)]
-    if target == ALERTS_DRILL:
-        arguments += ["--system=patroni-3dcs", "--profile=fast"]  # a cluster on which every alert can fire
-    if target == GROWTH_SUITE:
-        arguments += [f"--duration={GROWTH_S}s", "--set=checks={outage_s: 15s}"]
     return arguments

@@ -26,7 +26,8 @@ import outlast
 
 HELP = """Run every shipped drill and suite, an assessment of each manager, and the manual, in real labs.
 Run it again to resume: it keeps each pass and failure until src/ changes. An item that is invalid beside other labs
-runs once more, alone, and the summary lists both runs. Exits with 0 only if every selected item has passed."""
+runs once more, alone, and the summary lists both runs. Exits with 0 only if every selected item has passed, apart
+from the tests that need Citus or Patroni's main branch: where those are missing, the summary lists them as skipped."""
 EXIT_CODES = {"pass": 0, "fail": 1, "invalid": 2, "unknown": 2}
 STOP_TIMEOUT_S = 60
 
@@ -194,6 +195,8 @@ def print_summary(items: Sequence[Item], results: Results) -> None:
     for suite, reason in plan.ELSEWHERE.items():
         print(f"left out suite/{suite}: {reason}")
     print(f"left out the growth limits, which take 3 h to judge; run outlast suite {plan.GROWTH_SUITE}")
+    for target in sorted(plan.OPTIONS.keys() & {item.target for item in items}):
+        print(f"options  {target}: {shlex.join(plan.OPTIONS[target])}")
     suites = {item.target for item in items if item.kind == "suite"}
     groups = {
         f"tests of {len(suites)} suites": [item for item in items if item.kind == "suite"],
@@ -251,8 +254,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
             print("Interrupted. Run the same command to resume.")
     results.code = fingerprints()
     print_summary(items, results)
-    passed = all(results.status(item) == "passed" for item in items)
+    excused = [item for item in items if item.name in plan.MAY_SKIP and results.status(item) == "skipped"]
+    passed = {results.status(item) for item in items if item not in excused} == {"passed"}
+    verdict = "passed" if passed else "NOT passed"
+    if excused:
+        verdict += f"; {len(excused)} of its tests could not run here"
     scope = "The release check" if items == known else f"This selection ({len(items)} of {len(known)} items)"
     minutes = (time.monotonic() - started) / 60
-    print(f"== {scope} has {'passed' if passed else 'NOT passed'}. This run took {minutes:.1f} min.")
+    print(f"== {scope} has {verdict}. This run took {minutes:.1f} min.")
     return 0 if passed else 1

@@ -20,7 +20,7 @@ FOUND: Final = "expected fail: found"
 NOT_FOUND: Final = "expected fail: not found"
 TOLD: Final = "expected outcome: found"
 UNPROVEN: Final = "this run is inconclusive"
-_OF_EXPERIMENT: Final = frozenset({"fault_effects", "experiment"})
+_MUST_BE_DECIDED: Final = frozenset({"fault_effects", "experiment"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,9 +60,9 @@ def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
 def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
     """Return a test's report as its suite shows it. It is unchanged if nothing is expected or the test was skipped.
 
-    If only the expected checks failed, the verdict is ``pass``, even where overload kept other checks from being
-    judged. ``expectation`` then holds the reason, and the run's own verdict and checks. If another check is undecided
-    for any other reason, it may hide a second failure, and the test gets the verdict of that check.
+    If only expected checks failed, the verdict is ``pass``, and ``expectation`` holds the run's own result. But an
+    undecided check may hide a second failure, so the test gets its verdict, unless overload is the reason or that
+    check may fail anyway. Checks of the experiment itself must be decided even if they may fail.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member
@@ -78,7 +78,7 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
         figures = "; ".join(f"{check.name}: {check.summary}" for check in failed)
         undecided = [one for one in failed if one.verdict is not Verdict.FAIL and one.obstacle != "overload"]
         if spoilt := [
-            one.verdict for one in undecided if one.name not in set(expected.checks) - _OF_EXPERIMENT
+            one.verdict for one in undecided if one.name not in set(expected.checks) - _MUST_BE_DECIDED
         ]:
             finding = Finding("expected_finding", worst(spoilt), f"{UNPROVEN}: {figures}")
             return _judged_by(member, expected, finding, UNPROVEN)

@@ -152,13 +152,11 @@ def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
     spec, model = stage.cluster.spec, stage.cluster.model
     slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX
     limit = model.outage_s if slow else FAILOVER_S_MAX
-    return within_limit(
-        "failover_s",
-        took_s,
-        limit,
-        summary + (f" (limit derived from the configured timeouts: {model.reason})" if slow else ""),
-        unit=" s",
-    )
+    if slow:
+        summary += f" (limit derived from the configured timeouts: {model.reason})"
+    elif limit < took_s <= model.outage_s:
+        summary += f" (shorten the configured timeouts: {model.reason})"
+    return within_limit("failover_s", took_s, limit, summary, unit=" s")
 
 
 async def on_every_node(

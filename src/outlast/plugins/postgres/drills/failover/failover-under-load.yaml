@@ -1,6 +1,6 @@
 # Goal: losing the primary causes at most 30 s of downtime and no data loss. The old primary rejoins as a standby.
 # Method: 8 clients insert rows. The primary's host is powered off, and powered on again after the failover.
-# Expected verdict: pass.
+# Expected verdict: pass. On Patroni, use --profile fast: its default ttl of 30 s leaves no margin.
 title: Power off the primary under load and require a failover within 30 s
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:

@@ -1,7 +1,7 @@
 # Goal: vectors and their nearest-neighbour index survive a failover on every node.
 # Method: clients insert 1,536-dimension embeddings and run nearest-neighbour searches. The primary's host is powered
 # off.
-# Expected verdict: pass.
+# Expected verdict: pass. On Patroni, use --profile fast: its default ttl of 30 s leaves no margin.
 title: Power off the primary during pgvector inserts and searches
 workload: {vectors: {clients: 4, rate: 40/s}}
 timeline:
