@@ -326,8 +326,9 @@ class Injections:
             had_to_wait = True
             await asyncio.sleep(POLL_S)
 
-    async def _prove(self, opened: OpenInjection) -> None:
-        deadline = scaled_deadline_ns(EFFECT_TIMEOUT_S)
+    async def _prove(self, opened: OpenInjection, *, once: bool = False) -> None:
+        is_stop = opened.fault.name == "process_stop"
+        deadline = scaled_deadline_ns(OPERATION_GRACE_S if is_stop and not self._probes else EFFECT_TIMEOUT_S)
         while True:
             try:
                 effect = await opened.fault.effective(self._cluster, opened.injection)
@@ -336,15 +337,25 @@ class Injections:
             # After each probe, since the run may end before the fault has shown.
             details = {**opened.injection.details, **effect.measured}
             record = self._update(opened, effective=effect.bit, evidence=effect.words, details=details)
-            if effect.bit or now_ns() > deadline:
+            if effect.bit or once or now_ns() > deadline:
                 break
             await asyncio.sleep(POLL_S / 10)
-        if effect.bit is False:
+        if effect.bit is False and is_stop and self._probes and not opened.is_due:
+            opened.watch = asyncio.create_task(self._await_shutdown(opened))
+        elif effect.bit is False:
             self._say(f"{opened.injection.fault} did not take effect: {effect.words}")
         elif effect.bit and _is_operation(opened.fault):
             self._update(opened, ended_ns=record.at_ns, ending=Ending.COMPLETED)
         elif effect.bit and not opened.is_due:
             self._start_watching(opened, replace(opened.injection, details=details))
+
+    async def _await_shutdown(self, opened: OpenInjection) -> None:
+        """A clean shutdown can be slow, so probe until it is healed or another fault hits one of its hosts."""
+        await asyncio.sleep(opened.fault.probe_s)
+        if not any(
+            set(one.targets) & set(opened.injection.targets) for one in self.records[opened.place + 1 :]
+        ):
+            await self._prove(opened, once=True)
 
     def _start_watching(self, opened: OpenInjection, injection: Injection) -> None:
         if self._probes:

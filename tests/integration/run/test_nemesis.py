@@ -10,6 +10,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
+import pytest
+
 from outlast.clock import now_ns
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism
@@ -135,6 +137,28 @@ async def test_a_fault_that_did_not_bite_is_looked_at_for_a_while_and_said(monke
     monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
     (record,) = (await run(Toy(bites=False))).records
     assert record.effective is False
+
+
+@pytest.mark.parametrize(
+    ("exits", "is_killed", "effective"), [(True, False, True), (False, False, False), (True, True, False)]
+)
+async def test_a_slow_shutdown_counts_only_if_it_ends_by_itself(
+    exits, is_killed, effective, monkeypatch
+) -> None:
+    monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
+
+    class Stop(Toy):
+        name, probe_s = "process_stop", 0.01
+
+        async def effective(self, cluster: Any, injection: Injection) -> Effect:
+            return Effect(bool(self.healed) or (exits and now_ns() > start + 0.6 * SECOND_NS), "probed")
+
+    faults = {"process_stop": Stop(), **({"toy": Toy()} if is_killed else {})}
+    plan = tuple(PlannedInjection(0.1 * n, name, "n1", {}, "end") for n, name in enumerate(faults))
+    nemesis, start = Nemesis(cast(Cluster, ToyCluster()), plan, 1, print, faults.get), now_ns()
+    nemesis.begin(start)
+    await nemesis.run(start + SECOND_NS)
+    assert nemesis.records[0].effective is effective
 
 
 async def test_what_cannot_be_injected_looked_at_or_healed_is_a_record(monkeypatch: Any) -> None:
