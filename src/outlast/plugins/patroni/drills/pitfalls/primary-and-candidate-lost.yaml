@@ -1,6 +1,6 @@
 # Goal: the last of three nodes takes over when the primary and a synchronous standby fail together.
 # Method: both hosts stay powered off until the workload ends. Commits wait for both standbys, so the surviving node is
-# guaranteed to have every commit.
+# guaranteed to have every commit. The limit is a failover's 26 s, plus a 2 s connect timeout for each lost host.
 # Expected verdict: pass.
 # Source: Patroni documentation, "Replication modes", synchronous_node_count.
 title: Power off the primary and a synchronous standby at the same time
@@ -12,5 +12,5 @@ workload: {append: {clients: 4, rate: 50/s}}
 timeline:
   - {at: 4s, fault: host_power_off, on: sync-standby, heal: end}
   - {at: 4s, fault: host_power_off, on: primary, heal: end}
-duration: 34s
-checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1}
+duration: 38s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 30, leader_changes: 1}
