@@ -44,7 +44,7 @@ UNIT  := tests/unit tests/tidy
 PURE  := tests/integration tests/negative $(UNIT)
 QUICK := tests/smoke
 MAIN  := tests/main_jobs tests/sim tests/oracle tests/packaging tests/contract/released \
-  $(patsubst %,tests/drills/test_%.py,application as_written attached truth) \
+  $(patsubst %,tests/drills/test_%.py,application as_written attached clock_steps truth) \
   $(patsubst %,tests/e2e/test_%.py,balancers manual nothing_left own_data pytest_django secrets_in_settings) \
   $(patsubst %,tests/contract/%.py,test_wal_decoding pages/test_report_page raftlog/test_clients)
 APART := tests/proof tests/kubernetes tests/__pycache__

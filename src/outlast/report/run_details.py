@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Final
 
 from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.checkers.definition import LimitKind, definition_of
 from outlast.history.wording import plural, rounded_seconds
-from outlast.report._configuration import configuration_folder
 from outlast.report.cluster_logs import log_lines
 from outlast.report.differences import difference_lines
 from outlast.report.findings import CheckResult
@@ -20,6 +20,7 @@ EVIDENCE_MAX: Final = 5
 REFUSALS_MAX: Final = 5
 _OUTCOMES: Final = {"fail": "failed", "info": "had an unknown outcome", "local": "committed only locally"}
 _EFFECTS: Final = {True: "Took effect", False: "Did not take effect", None: "May not have taken effect"}
+_CONFIG_FOLDER: Final = "config"
 
 
 def add_details(out: Lines, run: RunReport) -> None:
@@ -37,7 +38,7 @@ def add_details(out: Lines, run: RunReport) -> None:
             out.heading(heading)
         for line in lines:
             out.line((line.rstrip(), ""))
-    if folder := configuration_folder(run.store):
+    if folder := _configuration_folder(run.store):
         out.heading("Configuration files at the end of the run, without passwords")
         out.line((f"  {folder}", ""))
 
@@ -140,3 +141,9 @@ def _cluster(out: Lines, run: RunReport) -> None:
         out.heading("Cluster and test machine")
     for label, text in fields:
         out.field(label, text)
+
+
+def _configuration_folder(store: str) -> str:
+    """Return the directory with a run's configuration files, or "" if the run has none."""
+    folder = Path(store, _CONFIG_FOLDER)
+    return str(folder) if store and folder.is_dir() else ""

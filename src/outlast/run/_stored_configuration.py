@@ -12,7 +12,7 @@ from outlast._secrets import redacted, redacted_value, secrets_in
 from outlast.clusters.service_registry import service_of
 from outlast.config.serialise import to_document
 from outlast.history.store import RunDocument
-from outlast.report._configuration import FOLDER
+from outlast.report.run_details import _CONFIG_FOLDER
 from outlast.systems._configuration import patterns_of
 from outlast.systems.base import Cluster
 
@@ -29,10 +29,12 @@ def store_configuration(cluster: Cluster, folder: Path) -> None:
         for path in _files(host.folder, patterns_of(service[1] if service else cluster)):
             relative = path.relative_to(host.folder)
             # A deeper path is a program's private layout, with hidden directories and the lab's own path in it.
-            copy = folder / FOLDER / member.name / (relative if len(relative.parts) <= 2 else path.name)
+            copy = (
+                folder / _CONFIG_FOLDER / member.name / (relative if len(relative.parts) <= 2 else path.name)
+            )
             with contextlib.suppress(OSError):
                 text = redacted(path.read_text(encoding="utf-8", errors="replace"), secrets)
-                (folder / FOLDER).mkdir(mode=0o700, exist_ok=True)
+                (folder / _CONFIG_FOLDER).mkdir(mode=0o700, exist_ok=True)
                 copy.parent.mkdir(parents=True, exist_ok=True)
                 copy.write_text(text, encoding="utf-8")
 

@@ -26,7 +26,6 @@ from outlast.history._lab_differences import described
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
 from outlast.history.wording import joined, percent_beside, plural, seconds_beside
-from outlast.report._configuration import configuration_folder
 from outlast.report.findings import CheckResult
 from outlast.report.html.axes import bytes_words
 from outlast.report.html.chart import Chart, part_chart, run_chart
@@ -45,6 +44,7 @@ from outlast.report.html.pictures import (
     op_row,
 )
 from outlast.report.html.series import op_times
+from outlast.report.run_details import _configuration_folder
 from outlast.report.run_report import run_report
 from outlast.report.summary import summarize
 
@@ -130,7 +130,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         "report.html.j2",
         run=run,
         document=document,
-        configuration=configuration_folder(str(folder)),
+        configuration=_configuration_folder(str(folder)),
         summary=summarize(run),
         excerpts=_excerpts(history),
         figures=figures(run),

@@ -17,8 +17,7 @@ from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
 from outlast.history.wording import plural
 from outlast.pace import scaled, scaled_deadline_ns, unscaled
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.postgres.servers.probed import _FLUSH, _commits_async
 from outlast.plugins.postgres.servers.timeline_marks import with_marked_timeline
 from outlast.plugins.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
 from outlast.plugins.postgres.workloads.soak_rows import ROWS
@@ -40,9 +39,6 @@ _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
 AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid())
 """
-# An asynchronous commit is visible before its WAL is written, and so lies beyond the position that standbys are
-# compared at. A commit of ours waits for the disk, and so flushes all before it.
-_FLUSH: Final = "SELECT pg_logical_emit_message(true, 'outlast', '')"
 # Extensions such as repmgr keep writing to theirs. On an attached cluster, only Outlast's own schema is read.
 _ALL_TABLES: Final = """
 SELECT c.oid::regclass::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -103,13 +99,9 @@ class SqlFinalRead:
                 CATCH_UP_TIMEOUT_S,
                 "pending commits to be confirmed by a synchronous standby",
             )
-            may_be_async = self._compares_all and not isinstance(
-                cluster, ConfinesLoad
-            )  # a program can SET it
-            if (
-                may_be_async
-                or text(POSTGRESQL.of(cluster.spec).parameters.get("synchronous_commit")) == "off"
-            ):
+            # An asynchronous commit is visible before its WAL is sent. A user's program may SET that mode.
+            may_lag = (self._compares_all or cluster.spec.clocks) and not isinstance(cluster, ConfinesLoad)
+            if may_lag or _commits_async(cluster.spec):
                 await connection.execute(_FLUSH)
             if self._compares_all:
                 rows = await connection.execute(_ALL_TABLES, (isinstance(cluster, ConfinesLoad),))

@@ -11,9 +11,11 @@ from typing import Any, Final, cast
 import psycopg
 
 from outlast.clock import now_ns, seconds_between
+from outlast.config import ClusterSpec
 from outlast.errors import HostError
 from outlast.history.history import NO_POSITION, NodeObservation
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import views
 from outlast.plugins.postgres.servers.refused import (
     POSITIONS,
@@ -25,8 +27,9 @@ from outlast.plugins.postgres.servers.refused import (
 )
 from outlast.plugins.postgres.servers.timeline_marks import sees_replication, with_marked_timeline
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
-from outlast.systems.base import ClusterView, HasServers, NodeView, Role
+from outlast.systems.base import Cluster, ClusterView, HasServers, NodeView, Role
 from outlast.systems.probes import ObservationSink
+from outlast.systems.safety import ConfinesLoad
 from outlast.units import NS_PER_S, parse_lsn
 
 RECONNECT_S: Final = 0.2
@@ -41,6 +44,8 @@ _SERVING: Final = (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)
 _NOT_STREAMED: Final = ("maintenance", "in archive recovery")
 # A transaction ID makes the commit write WAL even on an idle server. Our sessions do not wait for a standby.
 _MOVE: Final = "SELECT txid_current()"
+# That commit is left to the WAL writer, which stops flushing when its clock steps back. This one flushes itself.
+_FLUSH: Final = f"{_MOVE} FROM pg_logical_emit_message(true, 'outlast', '')"
 
 
 class ProbedServers(ABC):
@@ -87,8 +92,11 @@ class ProbedServers(ABC):
         """Have the primary write a WAL record, and return which server does not receive it; "" if all do."""
         if view.primary is None:
             return "no primary"
+        spec = cast("Cluster", self).spec
+        # Clients' own unflushed commits are real lag, which the probe must not repair.
+        flushes = spec.clocks and not _commits_async(spec) and not isinstance(self, ConfinesLoad)
         try:
-            ((transaction,),) = await self._query(view.primary, _MOVE)
+            ((transaction,),) = await self._query(view.primary, _FLUSH if flushes else _MOVE)
             goal = await _position(self, view.primary)
         except (psycopg.Error, OSError, TimeoutError) as error:
             return f"cannot write to {view.primary}: {str(error).strip()}"
@@ -161,6 +169,10 @@ def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
     if not synchronous_standby_names:
         return "async"
     return "local" if synchronous_commit.lower() == "local" else "sync"
+
+
+def _commits_async(spec: ClusterSpec) -> bool:
+    return durability(str(POSTGRESQL.of(spec).parameters.get("synchronous_commit")), "") == "off"
 
 
 async def _text(connection: Connection, query: str) -> str:
