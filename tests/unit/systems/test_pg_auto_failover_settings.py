@@ -63,11 +63,11 @@ def test_sync_is_told_in_its_own_terms(sync: str, number: int, voters: int) -> N
 def test_the_model_is_the_sum_of_its_own_time_outs() -> None:
     default = settings.outage_model(load_cluster(PRESET))
     # 5 s between checks, three of 5 s with 2 s between them; then the demote time-out, 30 s, and the margin.
-    assert default.outage_s == 24 + 30 + 5
+    assert default.outage_s == 24 + 30 + 7
     slower = settings.outage_model(
         load_cluster(PRESET, ["pg_auto_failover.node_considered_unhealthy_timeout=40000"])
     )
-    assert slower.outage_s == 40 + 30 + 5
+    assert slower.outage_s == 40 + 30 + 7
     assert settings.outage_model(load_cluster(PRESET, ["profile=fast"])).outage_s < 10
 
 

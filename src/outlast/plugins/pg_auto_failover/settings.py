@@ -34,7 +34,7 @@ NODE_CONF: Final = "node.conf"
 """Beside the data directory, for base backups and rewinds copy what is in it: what one node alone is told."""
 
 PRIORITY_DEFAULT: Final = 50
-MARGIN_S: Final = 5.0
+MARGIN_S: Final = 7.0  # 5 s for the state transitions, and 2 s for a client's connect timeout
 
 OUR_DEFAULTS: Final[Mapping[str, int]] = {"mend_fast_forward": 1}
 """What is ours to set. mend_fast_forward: 0 leaves pg_autoctl as it is, see fast_forward_fix.py."""
