@@ -15,6 +15,7 @@ from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins.compose.export.project import compose_project
 from outlast.plugins.pgpool import lease, orders, settings
 from outlast.plugins.pgpool.system import PgpoolSystem
+from outlast.plugins.postgres.servers.settings import server_parameters
 from outlast.plugins.streaming.leadership import Leadership, Record
 
 
@@ -26,6 +27,13 @@ def test_nobody_is_given_the_virtual_address(sets: list[str], address: str) -> N
     assert spec.virtual_address() == address
     assert address not in [*spec.spare_addresses(), *(member.address for member in spec.members())]
     assert f"delegate_ip = '{address}'" in settings.pgpool_conf(spec, spec.services[0], watchdog=True).lower()
+
+
+def test_the_servers_accept_every_connection_that_the_instances_can_cache() -> None:
+    spec = load_cluster("pgpool-watchdog")
+    pool = settings.parameters(spec)
+    cached = len(settings.balancers(spec)) * int(pool["num_init_children"]) * int(pool["max_pool"])
+    assert cached < int(server_parameters(spec)["max_connections"])
 
 
 @pytest.mark.parametrize("address", ["10.0.0.1", "172.28.0.1", "vip"])

@@ -7,3 +7,4 @@ services:
   - {name: pgpool-2, kind: pgpool}
   - {name: pgpool-3, kind: pgpool}
 sync: on
+postgresql: {parameters: {max_connections: 400}}  # each instance caches up to num_init_children * max_pool = 128
