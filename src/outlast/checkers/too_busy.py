@@ -111,7 +111,8 @@ def excused(
     held_s = details.get(HELD_S)
     if isinstance(held_s, float) and isinstance(finding.limit, int | float) and held_s > finding.limit:
         return finding
-    from_s, until_s = details.get("from_s"), details.get("until_s")
+    from_s = details.get("from_s", details.get("first_s"))
+    until_s = details.get("until_s", details.get("last_s"))
     if isinstance(from_s, float) and isinstance(until_s, float):
         since_ns = start_ns + int(from_s * NS_PER_S) - PAD_NS
         until_ns = start_ns + int(until_s * NS_PER_S) + PAD_NS

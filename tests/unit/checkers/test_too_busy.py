@@ -156,6 +156,16 @@ def test_an_op_that_was_due_before_the_load_began_is_nobodys_error() -> None:
     assert ErrorsOutside("write_errors", ("append",)).check(later, 0).verdict is Verdict.FAIL
 
 
+@pytest.mark.parametrize(
+    ("errors_at", "verdict"), [((17,), Verdict.INVALID), ((5,), Verdict.FAIL), ((2, 17), Verdict.FAIL)]
+)
+def test_a_burst_of_overload_explains_only_the_errors_within_it(errors_at, verdict) -> None:
+    errors = [op for at in errors_at for op in refused(at, at + 0.1)]
+    history = replace(Story([*steady(0, 20), *errors]).history(), end_ns=s(20))
+    found = ErrorsOutside("write_errors", ("append",)).check(history, 0)
+    assert excused(found, watched(0.9, quiet_until=15), (), history.start_ns, history).verdict is verdict
+
+
 def test_the_figures_are_those_of_the_whole_run() -> None:
     told = figures(replace(watched(0.9, 0.05), fault_late_s=0.5, look_s=0.25), (), 0.0125)
     assert told is not None

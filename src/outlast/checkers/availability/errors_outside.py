@@ -50,13 +50,12 @@ class ErrorsOutside:
         excused = int(bad.sum()) - len(alone)
         said = f"{len(alone):,} of {int(mine.sum()):,} operations failed while no fault was active"
         said += f"; {excused:,} more failed during faults" if excused else ""
+        times_s = [seconds_in(history, at_ns) for at_ns in ops.invoke_ns[alone].tolist()]
+        last_s = seconds_in(history, min(int(ops.complete_ns[alone].max(initial=0)), history.end_ns))
+        span = {"first_s": min(times_s, default=0.0), "last_s": last_s}  # overload is measured over this span
         evidence = tuple(
-            Evidence(
-                f"{seconds_in(history, int(ops.invoke_ns[index])):.3f} s: "
-                f"{ops.error_text(index) or 'never completed'}",
-                (index,),
-            )
-            for index in alone[:EVIDENCE_MAX].tolist()
+            Evidence(f"{at_s:.3f} s: {ops.error_text(index) or 'never completed'}", (index,), details=span)
+            for index, at_s in zip(alone[:EVIDENCE_MAX].tolist(), times_s, strict=False)
         )
         return Finding(
             self.name,
