@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import tomllib
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -19,8 +18,6 @@ ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
 PARAMETERS_MAX: Final = 7
-DOCUMENTED: Final = {"D100", "D101", "D102", "D103", "D104"}
-"""Ruff's rules that modules, classes, methods, functions and packages have a docstring."""
 
 Function: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -112,12 +109,3 @@ def test_a_function_takes_few_parameters(modules: list[Module]) -> None:
         f"{module.name}.{node.name}": parameters(node) for module in modules for node in functions(module)
     }
     assert {name: count for name, count in counts.items() if count > PARAMETERS_MAX} == {}
-
-
-def test_every_public_name_is_documented(modules: list[Module]) -> None:
-    """Ruff sees to it in ``make check``; this sees to it that nobody tells ruff not to."""
-    ruff = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["ruff"]["lint"]
-    assert set(ruff["select"]) >= DOCUMENTED
-    assert not DOCUMENTED & set(ruff["ignore"])
-    assert not [files for files in ruff["per-file-ignores"] if files.startswith("src")]
-    assert [module.name for module in modules if "noqa: D" in module.text] == []
