@@ -10,7 +10,7 @@ import re
 import shlex
 from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Network
-from typing import Final
+from typing import Any, Final
 
 from psycopg import ProgrammingError
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
@@ -189,8 +189,14 @@ def rejoin_delay_s(spec: ClusterSpec) -> int:
     return int(REPMGR.of(spec).get("rejoin_delay", 0))
 
 
+def _effective(spec: ClusterSpec) -> dict[str, Any]:
+    """Return the user's settings over the profile's and the defaults. This needs no installed repmgr."""
+    return {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **REPMGR.of(spec)}
+
+
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
-    values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **REPMGR.of(spec)}
+    """Return the settings as repmgr.conf has them. Raises UnavailableError if they name a program that is missing."""
+    values = _effective(spec)
     if values["child_nodes_disconnect_command"] == "fence":
         command = _fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
         # The mark only tells the simulated operator that there is a node to rejoin.
@@ -202,9 +208,9 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
 
 def timing(spec: ClusterSpec) -> dict[str, int]:
     """Return monitor_interval_secs, reconnect_attempts and reconnect_interval by name, in this order."""
-    chosen = _chosen(spec)
+    values = _effective(spec)
     return {
-        name: int(chosen[name])
+        name: int(values[name])
         for name in ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
     }
 
