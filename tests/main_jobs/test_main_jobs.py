@@ -44,11 +44,13 @@ def test_pg_auto_failover_keeps_the_clinics_data_through_a_failover():
 
 
 @pytest.mark.alone
-def test_six_nodes_agree_after_a_soak(tmp_path):
-    times = "--duration 60 --failover-interval 35 --validation-interval 20"
+def test_a_soak_moves_the_primary_through_all_six_nodes_and_they_agree(tmp_path):
+    times = "--duration 70 --failover-interval 12 --validation-interval 20"
     (run,) = report_of(f"soak {times} --profile fast --set ports={{}} --log-dir {tmp_path}")["drills"]
     assert_sound(run["checks"])
-    assert [one["done"] for one in run["soak"]["failovers"]] == [True]
+    assert [failover["done"] for failover in run["soak"]["failovers"]] == [True] * 5
+    promoted = {change["node"] for change in run["transitions"] if change["role"] == "primary"}
+    assert promoted == {f"pg-node-{number}" for number in range(1, 7)}
     assert "All nodes consistent" in "".join(path.read_text() for path in tmp_path.glob("*.*"))
 
 

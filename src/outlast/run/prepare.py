@@ -135,12 +135,17 @@ def check_fast_forward(drill: DrillSpec, spec: ClusterSpec) -> None:
 
 
 def prepare_drill(
-    planned: PlannedDrill, cluster: Cluster, *, first_primary: str | None = None
+    planned: PlannedDrill, cluster: Cluster, *, first_primary: str | None = None, check_timeline: bool = True
 ) -> PreparedDrill:
     """Return the drill ready to run on this cluster, or say why it can't be, before anything is touched.
 
-    Raises UnavailableError for a fault, capability or route that this cluster lacks, ConfigError for a restore that
-    would prove nothing. first_primary: the node that is the primary when the load starts, if that is known.
+    Args:
+        first_primary: The node that is the primary when the load starts, if that is known.
+        check_timeline: False if the caller carries out the timeline itself, and not through the usual faults.
+
+    Raises:
+        UnavailableError: This cluster lacks a fault, capability or route.
+        ConfigError: A restore would prove nothing.
     """
     require_own_manager(cluster.spec)
     drill = cluster.restrict(planned.drill) if isinstance(cluster, HasSafetyLimits) else planned.drill
@@ -156,7 +161,8 @@ def prepare_drill(
                 f"{drill.name} requires {need}, which {cluster.spec.system} does not support"
             )
     check_restorable(drill, cluster)
-    check_timeline_fits(drill, cluster, first_primary)
+    if check_timeline:
+        check_timeline_fits(drill, cluster, first_primary)
     return PreparedDrill(
         drill, planned.plan, cluster.spec, cluster_checkers(drill, len(planned.plan), cluster), route
     )

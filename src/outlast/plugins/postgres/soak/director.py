@@ -113,9 +113,11 @@ class Director(RunDriver):
         nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
         targets = rotation(nodes, primary, len(self._times.failovers()))
         # A cluster that guards itself allows a switchover at most, never a forced promotion.
-        self._targets = (ANY_STANDBY,) * len(targets) if isinstance(cluster, GuardsFaults) else targets
+        is_guarded = isinstance(cluster, GuardsFaults)
+        self._targets = (ANY_STANDBY,) * len(targets) if is_guarded else targets
         drill = soak_drill(self._times, self._targets, self._request.drill_overrides)
-        prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster)
+        # A drill's failover refuses a read-only node, but the rotation makes that node eligible for its turn.
+        prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster, check_timeline=is_guarded)
         if isinstance(cluster, ConfinesLoad):
             await cluster.prepare_load()  # a missing privilege is a refusal, not a soak that failed
             await _require_positions(cluster, primary)
