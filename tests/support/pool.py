@@ -23,6 +23,7 @@ class FakePool:
         }
         self.writable = {0}
         self.down: set[int] = set()
+        self._probes_of_listener = 0
 
     # what is asked over PCP
 
@@ -89,6 +90,11 @@ class FakePool:
 
     async def pids(self) -> list[int]:
         return [7] if self.alive else []
+
+    async def pcp_listener(self) -> int | None:
+        """The API probes it before a change, after it, and once more to see it replaced."""
+        self._probes_of_listener += 1
+        return 100 + self._probes_of_listener // 3
 
     async def restart(self, *, watchdog: bool) -> None:
         self._answer(f"restart {watchdog}")

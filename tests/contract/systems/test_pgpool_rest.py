@@ -103,6 +103,22 @@ async def test_a_promotion_leaves_exactly_one_writable_node_and_bad_requests_cha
         assert (cluster.lab.hosts["pgpool"].folder / secret).stat().st_mode & 0o077 == 0
 
 
+async def test_the_first_connections_after_a_detach_or_an_attach_work(
+    cluster: PgpoolCluster, api: httpx.Client
+) -> None:
+    await wait_until_ready(cluster, 60)
+    standby = next(node for node in api.get("/status").json()["nodes"] if not node["writable"])
+    spec = cluster.spec
+    login = {"user": spec.user, "dbname": spec.database, "password": cluster.credentials.password(spec.user)}
+    for action in ("detach", "attach") * 5:
+        answer = api.post(f"/nodes/{standby['id']}/{action}")
+        assert (answer.status_code, answer.json()["changed"]) == (200, True), answer.text
+        # Pgpool-II kills only the children that use that node, so one connection may well miss the problem.
+        for _ in range(5):
+            with psycopg.connect(host="127.0.0.1", port=cluster.published("pgpool"), **login) as connection:
+                assert connection.execute("SELECT 1 FROM pg_sleep(0.05)").fetchone() == (1,)
+
+
 async def test_a_stopped_pgpool_is_told_and_started_again(cluster: PgpoolCluster, api: httpx.Client) -> None:
     await wait_until_ready(cluster, 60)
     stopped = api.post("/control/stop")

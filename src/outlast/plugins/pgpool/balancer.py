@@ -53,6 +53,11 @@ class BalancerProcess:
             for process in sorted(running, key=lambda process: (process.parent in known, process.pid))
         ]
 
+    async def pcp_listener(self) -> int | None:
+        """Return the pid of its PCP listener, or None while there is none. Call it on the balancer's own host."""
+        # A worker has the listener's title for a moment after it is forked, but comes later in the list.
+        return next((pid for pid in await self.pids() if b"PCP: wait for connection" in _title(pid)), None)
+
     async def start(self, conf: str = settings.CONF) -> None:
         """Start it with the file conf unless it runs, and wait until it knows its backends. Raises ClusterError."""
         host = self._host
@@ -109,7 +114,7 @@ class BalancerProcess:
 
         Call it on the balancer's own host. The collector opens its file anew on SIGUSR1. Raises ClusterError.
         """
-        collectors = [pid for pid in await self.pids() if _is_collector(pid)]
+        collectors = [pid for pid in await self.pids() if b"PgpoolLogger" in _title(pid)]
         if not collectors:
             raise ClusterError("Pgpool-II's log collector is not running")
         log = self._host.folder / settings.LOG
@@ -147,8 +152,8 @@ class BalancerProcess:
             path.write_text("".join(f"{line}\n" for at, line in enumerate(lines) if at != number))
 
 
-def _is_collector(pid: int) -> bool:
+def _title(pid: int) -> bytes:
     try:
-        return b"PgpoolLogger" in Path(f"/proc/{pid}/cmdline").read_bytes()
+        return Path(f"/proc/{pid}/cmdline").read_bytes()
     except OSError:
-        return False  # a child that has ended since
+        return b""  # a child that has ended since

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeVar
 
@@ -21,6 +21,7 @@ MOVE_TIMEOUT_S: Final = 60.0
 ATTACH_TIMEOUT_S: Final = 30.0
 SETTLE_TIMEOUT_S: Final = 20.0
 STOP_TIMEOUT_S: Final = 20.0
+QUEUED_CHANGE_S: Final = 5.0
 POLL_S: Final = 0.1
 _OFF: Final = ("", "off", "0")
 _MEMCACHED: Final = "2"  # as pcp_pool_status prints memqcache_method
@@ -129,6 +130,10 @@ class Supervisor(Protocol):
         """Return its processes."""
         ...
 
+    async def pcp_listener(self) -> int | None:
+        """Return the pid of its PCP listener, or None while there is none."""
+        ...
+
     async def restart(self, *, watchdog: bool) -> None:
         """End it, and start it with its watchdog on or off."""
         ...
@@ -214,10 +219,13 @@ class Balancer:
                 )
             if backend.pool.attached:
                 return False
-            await self._asked(self._pcp.attach(number))
-            await self._until(
-                lambda: self._is_attached(number, True), ATTACH_TIMEOUT_S, f"{backend.name} to be attached"
-            )
+            async with self._changing_backends():
+                await self._asked(self._pcp.attach(number))
+                await self._until(
+                    lambda: self._is_attached(number, True),
+                    ATTACH_TIMEOUT_S,
+                    f"{backend.name} to be attached",
+                )
             return True
 
     async def detach(self, number: int) -> bool:
@@ -235,13 +243,14 @@ class Balancer:
             if not backend.server.writable:
                 await self._detach_standby(backend)
                 return True
-            await self._asked(self._pcp.detach(number))
-            await self._until(
-                lambda: self._one_leads(lambda leader: leader != number),
-                MOVE_TIMEOUT_S,
-                "another node to become the primary",
-            )
-            await self._settle({other.pool.number for other in backends if other.pool.attached})
+            async with self._changing_backends():
+                await self._asked(self._pcp.detach(number))
+                await self._until(
+                    lambda: self._one_leads(lambda leader: leader != number),
+                    MOVE_TIMEOUT_S,
+                    "another node to become the primary",
+                )
+                await self._settle({other.pool.number for other in backends if other.pool.attached})
             return True
 
     async def promote(self, number: int) -> float:
@@ -259,15 +268,16 @@ class Balancer:
                     "attach the node first",
                 )
             before = {other.pool.number for other in await self.backends() if other.pool.attached}
-            start = now_ns()
-            await self._asked(self._pcp.promote(number, switchover=True))
-            await self._until(
-                lambda: self._one_leads(lambda leader: leader == number),
-                MOVE_TIMEOUT_S,
-                f"{backend.name} to become the only primary",
-            )
-            took_s = round(seconds_between(start, now_ns()), 3)
-            await self._settle(before)
+            async with self._changing_backends():
+                start = now_ns()
+                await self._asked(self._pcp.promote(number, switchover=True))
+                await self._until(
+                    lambda: self._one_leads(lambda leader: leader == number),
+                    MOVE_TIMEOUT_S,
+                    f"{backend.name} to become the only primary",
+                )
+                took_s = round(seconds_between(start, now_ns()), 3)
+                await self._settle(before)
             return took_s
 
     async def recover(self, number: int) -> None:
@@ -353,10 +363,34 @@ class Balancer:
 
     async def _detach_standby(self, backend: Backend) -> None:
         number = backend.pool.number
-        await self._asked(self._pcp.detach(number))
-        await self._until(
-            lambda: self._is_attached(number, False), ATTACH_TIMEOUT_S, f"{backend.name} to be detached"
-        )
+        async with self._changing_backends():
+            await self._asked(self._pcp.detach(number))
+            await self._until(
+                lambda: self._is_attached(number, False), ATTACH_TIMEOUT_S, f"{backend.name} to be detached"
+            )
+
+    @contextlib.asynccontextmanager
+    async def _changing_backends(self) -> AsyncIterator[None]:
+        """After a block that waits for a backend's new status, also wait until Pgpool-II serves clients again.
+
+        Pgpool-II shows the new status first. It then runs the failover command, and kills the children that use the
+        backend, with any client that has connected meanwhile. Its last step is to replace its PCP listener.
+        Source: failover() in Pgpool-II's src/main/pgpool_main.c.
+        """
+        before = await self._asked(self._process.pcp_listener())
+        yield
+        current = await self._asked(self._process.pcp_listener())
+
+        async def unmet() -> str:
+            listener = await self._asked(self._process.pcp_listener())
+            return "it is still applying the change" if listener in (None, current) else ""
+
+        if current == before:
+            await self._until(unmet, ATTACH_TIMEOUT_S, "Pgpool-II to serve clients again")
+            return
+        # That replacement ended either this change or one that was queued before it, so another may not come.
+        with contextlib.suppress(ApiError):
+            await self._until(unmet, QUEUED_CHANGE_S, "Pgpool-II to serve clients again")
 
     async def _asked(self, call: Awaitable[T]) -> T:
         """Return what Pgpool-II answers. Raises ApiError: 503 when it does not answer at all, 502 when it refuses."""
