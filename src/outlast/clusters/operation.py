@@ -67,10 +67,10 @@ def known_member(cluster: Cluster, name: str) -> None:
         raise ConfigError(f"{name} has no process to stop")
 
 
-def next_name(spec: ClusterSpec) -> str:
-    """Return a name for one more node: the last one's with the next number that is free."""
+def next_name(spec: ClusterSpec, neighbours: Sequence[ClusterSpec] = ()) -> str:
+    """Return a name for one more node: the last one's, with the next number that is free in the neighbours too."""
     matches = [match for node in spec.nodes if (match := _NUMBERED.fullmatch(node.name))]
-    taken = {member.name for member in spec.members()}
+    taken = {member.name for cluster in (spec, *neighbours) for member in cluster.members()}
     stem = matches[-1]["stem"] if matches else "pg-node-"
     number = 1 + max((int(match["number"]) for match in matches if match["stem"] == stem), default=0)
     while f"{stem}{number}" in taken:
@@ -86,8 +86,11 @@ async def add_node(
     role: Role = "standby",
     port: int | None = None,
     priority: int | None = None,
+    neighbours: Sequence[ClusterSpec] = (),
 ) -> NodeView:
     """Add a node, by default with the next name, and return what it shows once it streams.
+
+    neighbours: the other clusters of the same file, whose names, addresses and ports the node must not take.
 
     A failure leaves nothing behind. Raises ConfigError for a name or port in use, UnavailableError where the system
     can't, ClusterError when it does not come to stream.
@@ -108,8 +111,10 @@ async def add_node(
         )
     with one_operator(cluster):
         before = cluster.spec
-        wanted = name or next_name(before)
+        wanted = name or next_name(before, neighbours)
+        _require_unique(wanted, port, neighbours)
         used = {host.address for host in cluster.lab.hosts.values()}
+        used |= {member.address for neighbour in neighbours for member in neighbour.members()}
         if wanted in cluster.lab.hosts:
             raise ConfigError(
                 f"host {wanted} already exists",
@@ -140,6 +145,15 @@ async def add_node(
             raise
         await refresh_services(cluster)
         return (await cluster.view()).node(wanted)
+
+
+def _require_unique(name: str, port: int | None, neighbours: Sequence[ClusterSpec]) -> None:
+    """Raise ConfigError if another cluster has this name or port, even if that cluster is not running."""
+    for neighbour in neighbours:
+        if any(member.name == name for member in neighbour.members()):
+            raise ConfigError(f"{neighbour.name} already has a host named {name}", hint="choose another name")
+        if port in neighbour.ports.values():
+            raise ConfigError(f"port {port} belongs to {neighbour.name}", hint=ANOTHER_PORT)
 
 
 def _require_one_site(cluster: Cluster) -> None:

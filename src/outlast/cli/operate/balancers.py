@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
@@ -25,9 +26,9 @@ from outlast.cli.options import collect, json_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters import operation as operate
-from outlast.clusters.removal import take_down
+from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import BalancerView, balancer_views, with_services
-from outlast.config import BalancerCluster, ClusterSpec, load_balancers
+from outlast.config import BalancerCluster, ClusterSpec, load_balancers, read_stored_cluster
 from outlast.config.loader import load_clusters
 from outlast.errors import ConfigError
 from outlast.hosts.runtimes import DOCKER, NETNS, RUNTIMES, no_containers
@@ -110,6 +111,7 @@ async def balancers(
     _remember(file)
     match action:
         case "init":
+            await _require_destroyed(described, specs, file)
             await _init(
                 described, load_clusters(file, [f"runtime={_runtime(options.runtime)}"]), verbose, as_json
             )
@@ -121,7 +123,9 @@ async def balancers(
             spec = _which(described, specs, options.balancer)
             cluster = lookup.attach(spec.name)
             if action == "add-replica":
-                added = await operate.add_node(cluster, replica, _teller(verbose), port=options.port)
+                added = await operate.add_node(
+                    cluster, replica, _teller(verbose), port=options.port, neighbours=_neighbours(spec, specs)
+                )
                 if as_json:
                     print_json({"lab": spec.name, "node": node_document(added)})
                 else:
@@ -139,6 +143,23 @@ async def balancers(
                 else:
                     say(f"Removed: {replica}; remaining: {', '.join(map(str, left))}")
     return 0
+
+
+def _neighbours(spec: ClusterSpec, specs: Sequence[ClusterSpec]) -> list[ClusterSpec]:
+    """Return the other balancers' clusters as the file describes them, and with the replicas added since."""
+    others = [other for other in specs if other.name != spec.name]
+    stored = [lookup.lab_folder(other.name) / lookup.SPEC_NAME for other in others]
+    return [*others, *(read_stored_cluster(path) for path in stored if path.exists())]
+
+
+async def _require_destroyed(described: BalancerCluster, specs: Sequence[ClusterSpec], file: str) -> None:
+    """Raise ConfigError if a lab of the file exists."""
+    await sweep()
+    if any(spec.name in lookup.labs() for spec in specs):
+        raise ConfigError(
+            f"cluster {described.cluster_name} is already initialized",
+            hint=f"remove it first with: pgbalancer-cluster --destroy --config {shlex.quote(file)}",
+        )
 
 
 def _runtime(given: str | None) -> str:
