@@ -32,7 +32,7 @@ from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
 from outlast.systems import credentials
-from outlast.systems.base import Cluster, Progress
+from outlast.systems.base import Cluster, Progress, _SkippedStep
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES
@@ -161,6 +161,16 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
             progress(f"port {wanted} is in use by {holder}, so {name} uses port {published.port}")
 
 
+def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
+    """Report the ports of the cluster file behind which no program listens."""
+    offered = published_ports(spec)
+    for name, port in spec.ports.items():
+        if name not in offered:
+            progress(
+                _SkippedStep(f"port {port} is not published: {name} is not a port that {spec.system} offers")
+            )
+
+
 async def _sync_disks(lab: Lab, spec: ClusterSpec) -> None:
     """Flush the disks. Bring-up skips fsync, and a later power loss must not be blamed for that."""
     for host in lab.hosts.values():
@@ -225,6 +235,7 @@ async def bring_up(
             await apply_links(cluster)
             await _sync_disks(lab, spec)
         _tell_other_ports(spec, lab, progress)
+        _tell_unused_ports(spec, progress)
         if keep:
             await lab.release()
         return BringUp(cluster, seconds_between(start, writable), seconds_between(start, now_ns()))

@@ -2,6 +2,7 @@
 
 import pytest
 
+from outlast.clusters.service_registry import published_ports
 from outlast.config import (
     ClusterSpec,
     DrillSpec,
@@ -103,7 +104,13 @@ def test_pg_auto_failover_has_the_names_addresses_and_priorities_of_the_document
     }
     assert [node.priority for node in spec.nodes] == [100, 90, 80]
     assert (spec.database, spec.dataset) == ("healthcare_db", "healthcare")
-    assert (spec.ports["pgaf-monitor"], spec.ports["postgres-replica2/autoctl"]) == (5431, 6012)
+    assert spec.ports["pgaf-monitor"] == 5431
+
+
+@pytest.mark.parametrize("name", preset_names())
+def test_a_preset_lists_only_ports_that_its_programs_listen_on(name):
+    spec = load_cluster(name)
+    assert set(spec.ports) <= set(published_ports(spec))
 
 
 def test_primary_power_off_cuts_the_primary_under_load_and_allows_no_loss():

@@ -19,9 +19,6 @@ ports:
   postgres-primary: 5432
   postgres-replica1: 5433
   postgres-replica2: 5434
-  postgres-primary/autoctl: 6010
-  postgres-replica1/autoctl: 6011
-  postgres-replica2/autoctl: 6012
   postgres-exporter: 9187
   prometheus: 9090
   grafana: 3000
