@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from program import outlast
+from skips import needs
 
 from outlast.hosts.state import state_folder
 
@@ -55,3 +56,24 @@ def test_a_bad_env_file_is_refused_without_its_values(tmp_path: Path) -> None:
     assert done.code == 64
     assert "PG_HBA_CIDR" in done.err and "hunter2" not in done.err
     assert outlast("ls", "labs", "--json").json == {"labs": []}
+
+
+@needs("pg_autoctl")
+@pytest.mark.parametrize(
+    ("name", "user", "patients", "network"),
+    [(".env.test", "admin", 15, "0.0.0.0"), (".env.prod", "healthcare_app", 0, "172.28.0.0")],
+)
+def test_the_shipped_env_files_take_effect(name, user, patients, network, tmp_path):
+    assert outlast("examples", str(tmp_path / "examples")).code == 0
+    up = outlast("up", "pg_auto_failover", "--env-file", str(tmp_path / "examples" / name))
+    assert up.code == 0, up.err
+    try:
+        assert "not used" not in up.err
+        assert (
+            outlast("psql", "-Atc", "select current_user, count(*) from patients").out
+            == f"{user}|{patients}\n"
+        )
+        rules = outlast("psql", "--superuser", "-Atc", "select address from pg_hba_file_rules").out
+        assert network in rules.split()
+    finally:
+        assert outlast("down", "--json").json["residue"] == []

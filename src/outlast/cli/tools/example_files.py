@@ -14,6 +14,9 @@ from outlast.errors import ConfigError
 from outlast.extras import checkout
 from outlast.history.wording import plural
 
+_HIDDEN_EXAMPLES: Final = (".env.test", ".env.prod")
+"""Other names that start with a dot are the caches of tools."""
+
 
 @click.command()
 @click.argument(
@@ -48,7 +51,8 @@ def _shipped() -> dict[Path, bytes]:
     return {
         name: (root / name).read_bytes()
         for name in sorted(path.relative_to(root) for path in root.rglob("*") if path.is_file())
-        if not any(part.startswith((".", "__pycache__")) for part in name.parts)
+        if name.name in _HIDDEN_EXAMPLES
+        or not any(part.startswith((".", "__pycache__")) for part in name.parts)
     }
 
 
