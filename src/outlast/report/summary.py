@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shlex
 from collections.abc import Mapping, Sequence
@@ -12,12 +11,14 @@ from typing import Final
 
 from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Verdict, worst
-from outlast.checkers.causes.cause import Cause, QuotedLine
+from outlast.checkers.causes.cause import QuotedLine
 from outlast.checkers.durability.lost_writes import _by_path
 from outlast.checkers.durability.split_brain import _CONCURRENT, _split_brain_clause
 from outlast.history._programs import HEADLINE
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
+from outlast.report._suggestions import Suggestion as Suggestion
+from outlast.report._suggestions import suggestions_for
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import RunReport, _number
 
@@ -60,23 +61,6 @@ class Statement:
         """The value, its limit and its detail on one line."""
         limit = f" (limit: {self.limit})" if self.limit else ""
         return f"{self.value}{limit}" + (f"; {self.detail}" if self.detail else "")
-
-
-@dataclass(frozen=True, slots=True)
-class Suggestion:
-    """A change that may prevent a failure. No run has verified it.
-
-    Attributes:
-        advice: What to change, as an instruction.
-        cost: What the change costs, or "" if that is not known.
-        command: Repeats the run with the change, or "" if the advice is not a setting of the cluster.
-        risk: How the change can lose data or cause downtime, or "" if no risk is known.
-    """
-
-    advice: str
-    cost: str = ""
-    command: str = ""
-    risk: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -394,54 +378,7 @@ def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
         lines = next((check.cause.lines for check in checks if check.cause and check.cause.lines), ())
         located = next((check for check in checks if check.cause and check.cause.step), checks[0])
         return Explanation(names, _where_to_look(run, located), False, lines)
-    return Explanation(names, cause.sentence, True, cause.lines, _suggestions(run, cause))
-
-
-def _suggestions(run: RunReport, cause: Cause) -> tuple[Suggestion, ...]:
-    if cause.change is None:
-        return (Suggestion(cause.remedy, risk=cause.risk or ""),) if cause.remedy else ()
-    settings = [_assignment(key, value) for key, value in cause.change.settings.items()]
-    advice = f"Set {joined(settings)}."
-    if cause.remedy:
-        unstated = [setting for setting in settings if not _states(cause.remedy, setting)]
-        also = "" if unstated == settings else "also "
-        advice = cause.remedy + (f" For this cluster, {also}set {joined(unstated)}." if unstated else "")
-    return (Suggestion(advice, cause.change.cost, _rerun(run.replay, settings), cause.risk or ""),)
-
-
-def _states(advice: str, setting: str) -> bool:
-    """Return whether advice gives a setting with its value, as ``a.b=1`` or as ``b to 1``."""
-    key, _, value = setting.partition("=")
-    values = "on|true" if value in ("on", "true") else re.escape(value)
-    return bool(re.search(rf"\b{re.escape(key.rpartition('.')[2])}(=| to )({values})(?!\.?\w)", advice))
-
-
-def _assignment(key: str, value: object) -> str:
-    """Return a setting as ``--set`` accepts it."""
-    if isinstance(value, bool):
-        return f"{key}={'on' if value and '.' not in key else json.dumps(value)}"
-    return f"{key}={value if isinstance(value, str) else json.dumps(value)}"
-
-
-def _rerun(replay: str, settings: Sequence[str]) -> str:
-    """Return the command that repeats a run with other settings; "" if its command cannot change the cluster."""
-    try:
-        arguments = shlex.split(replay)
-    except ValueError:
-        return ""
-    if arguments[1:2] not in (["drill"], ["chaos"]) or "--lab" in arguments:
-        return ""
-    replaced = tuple(f"{setting.partition('=')[0]}=" for setting in settings)
-    kept = ["outlast"]
-    end = arguments.index("--") if "--" in arguments else len(arguments)
-    for argument in arguments[1:end]:
-        if kept[-1] == "--set" and argument.startswith(replaced):
-            kept.pop()
-        else:
-            kept.append(argument)
-    return shlex.join(
-        [*kept, *(part for setting in settings for part in ("--set", setting)), *arguments[end:]]
-    )
+    return Explanation(names, cause.sentence, True, cause.lines, suggestions_for(cause, run.replay))
 
 
 def _where_to_look(run: RunReport, check: CheckResult) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
+from collections.abc import Sequence
 from typing import Final
 
 from rich.console import Console
@@ -16,6 +17,7 @@ from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.history.wording import plural
 from outlast.report._lab_differences import add_differences
+from outlast.report._suggestions import Suggestion, suggestions_for
 from outlast.report.lines import VERDICT_STYLES, Lines, Span
 from outlast.report.run_details import add_check, add_details, fault_line, limit_text, operator_lines
 from outlast.report.run_report import RunReport
@@ -105,6 +107,8 @@ def print_brief(console: Console, member: MemberReport) -> None:
             if check.verdict is not Verdict.PASS:
                 # Only a run has a full report that the evidence can be left to.
                 add_check(out, check, indent=6, evidence=run is None and check.name != DIFFERENCES_CHECK)
+                if run is None and check.cause is not None and check.cause.change is not None:
+                    _suggest(out, suggestions_for(check.cause, member.replay))
         if run is None:
             out.command("Stored in", member.store)
         else:
@@ -193,11 +197,15 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
 def _explanations(out: Lines, summary: RunSummary) -> None:
     for explanation in summary.explanations:
         out.field("Cause", explanation.cause)
-        for suggestion in explanation.suggestions[:1]:
-            out.field("Suggestion", suggestion.advice)
-            out.field("Risk", suggestion.risk)
-            out.field("Cost", suggestion.cost)
-            out.command("Try it", suggestion.command)
+        _suggest(out, explanation.suggestions)
+
+
+def _suggest(out: Lines, suggestions: Sequence[Suggestion]) -> None:
+    for suggestion in suggestions[:1]:
+        out.field("Suggestion", suggestion.advice)
+        out.field("Risk", suggestion.risk)
+        out.field("Cost", suggestion.cost)
+        out.command("Try it", suggestion.command)
 
 
 def _fields(out: Lines, label: str, texts: list[str]) -> None:

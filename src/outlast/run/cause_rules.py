@@ -26,6 +26,7 @@ from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.run._stored_configuration import known_secrets
+from outlast.run._timeout_cause import TIMEOUTS_EXCEED_LIMIT
 from outlast.run.differences import rendered_cluster
 from outlast.run.said import what_was_said
 from outlast.run.setting_changes import with_setting_change
@@ -120,6 +121,8 @@ def explained_again(
 ) -> Mapping[str, JSON]:
     """Return a stored finding that cannot be judged again with its cause by today's rules."""
     result = CheckResult.from_document(stored)
+    if result.cause is not None and result.cause.rule == TIMEOUTS_EXCEED_LIMIT:
+        return stored
     finding = Finding(
         result.name,
         result.verdict,

@@ -153,7 +153,14 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         said=said,
         operator_actions=() if what.cluster is None else operator_actions(what.cluster, what.start_ns),
     )
-    explained = (diagnostician_for(document).explained(finding, history) for finding in findings)
+    diagnostician = diagnostician_for(document)
+    explained = (
+        # A check in code may know why it failed.
+        finding
+        if finding.cause and finding.verdict is Verdict.FAIL
+        else diagnostician.explained(finding, history)
+        for finding in findings
+    )
     document = replace(document, findings=tuple(map(finding_document, explained)))
     await asyncio.to_thread(save_run, folder, history, document)
     return document

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 import psycopg
@@ -21,6 +22,7 @@ from outlast.experiments.suites.toolkit import primary, standbys, within_limit
 from outlast.pace import scaled
 from outlast.plugins.postgres.servers import contents
 from outlast.plugins.postgres.servers.views import IS_PRIMARY, Connection
+from outlast.run._timeout_cause import timeout_cause
 from outlast.systems.base import HasServers
 from outlast.systems.registry import system
 from outlast.systems.safety import ConfinesLoad
@@ -147,16 +149,17 @@ async def new_primary(stage: Stage, old: str, since_ns: int, timeout_s: float) -
 def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
     """Return the finding on how long a failover took.
 
-    Half a minute is the limit, except where a manager's time-outs as it ships add up to more: the sum is it then.
+    The limit is 30 s. A system that is known to fail over slowly may take as long as its timeouts add up to.
     """
     spec, model = stage.cluster.spec, stage.cluster.model
     slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX
     limit = model.outage_s if slow else FAILOVER_S_MAX
     if slow:
         summary += f" (limit derived from the configured timeouts: {model.reason})"
-    elif limit < took_s <= model.outage_s:
-        summary += f" (shorten the configured timeouts: {model.reason})"
-    return within_limit("failover_s", took_s, limit, summary, unit=" s")
+    finding = within_limit("failover_s", took_s, limit, summary, unit=" s")
+    if limit < took_s <= model.outage_s:
+        return replace(finding, cause=timeout_cause(spec, model, limit))
+    return finding
 
 
 async def on_every_node(

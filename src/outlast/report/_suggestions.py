@@ -1,0 +1,77 @@
+"""Turns the remedy of a cause into advice, and into the command that tries it."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from outlast.checkers.causes.cause import Cause
+from outlast.history.wording import joined
+
+
+@dataclass(frozen=True, slots=True)
+class Suggestion:
+    """A change that may prevent a failure. No run has verified it.
+
+    Attributes:
+        advice: What to change, as an instruction.
+        cost: What the change costs, or "" if that is not known.
+        command: Repeats the run with the change, or "" if the advice is not a setting of the cluster.
+        risk: How the change can lose data or cause downtime, or "" if no risk is known.
+    """
+
+    advice: str
+    cost: str = ""
+    command: str = ""
+    risk: str = ""
+
+
+def suggestions_for(cause: Cause, replay: str) -> tuple[Suggestion, ...]:
+    """Return what to try against a cause. replay: the command that repeats the run."""
+    if cause.change is None:
+        return (Suggestion(cause.remedy, risk=cause.risk or ""),) if cause.remedy else ()
+    settings = [_assignment(key, value) for key, value in cause.change.settings.items()]
+    advice = f"Set {joined(settings)}."
+    if cause.remedy:
+        unstated = [setting for setting in settings if not _states(cause.remedy, setting)]
+        also = "" if unstated == settings else "also "
+        advice = cause.remedy + (f" For this cluster, {also}set {joined(unstated)}." if unstated else "")
+    return (Suggestion(advice, cause.change.cost, _rerun(replay, settings), cause.risk or ""),)
+
+
+def _states(advice: str, setting: str) -> bool:
+    """Return whether advice gives a setting with its value, as ``a.b=1`` or as ``b to 1``."""
+    key, _, value = setting.partition("=")
+    values = "on|true" if value in ("on", "true") else re.escape(value)
+    return bool(re.search(rf"\b{re.escape(key.rpartition('.')[2])}(=| to )({values})(?!\.?\w)", advice))
+
+
+def _assignment(key: str, value: object) -> str:
+    """Return a setting as ``--set`` accepts it."""
+    if isinstance(value, bool):
+        return f"{key}={'on' if value and '.' not in key else json.dumps(value)}"
+    return f"{key}={value if isinstance(value, str) else json.dumps(value)}"
+
+
+def _rerun(replay: str, settings: Sequence[str]) -> str:
+    """Return the command that repeats a run with other settings; "" if its command cannot change the cluster."""
+    try:
+        arguments = shlex.split(replay)
+    except ValueError:
+        return ""
+    if arguments[1:2] not in (["drill"], ["chaos"], ["suite"]) or "--lab" in arguments:
+        return ""
+    replaced = tuple(f"{setting.partition('=')[0]}=" for setting in settings)
+    kept = ["outlast"]
+    end = arguments.index("--") if "--" in arguments else len(arguments)
+    for argument in arguments[1:end]:
+        if kept[-1] == "--set" and argument.startswith(replaced):
+            kept.pop()
+        else:
+            kept.append(argument)
+    return shlex.join(
+        [*kept, *(part for setting in settings for part in ("--set", setting)), *arguments[end:]]
+    )

@@ -1,0 +1,43 @@
+"""Explains a failover that missed its limit because the manager's timeouts allow a longer one."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.checkers.causes.cause import Cause, SettingChange
+from outlast.config import ClusterSpec, load_drill
+from outlast.history.assessment import FindingKind
+from outlast.systems.assessment import ObservedSymptom
+from outlast.systems.base import OutageModel
+from outlast.systems.registry import system
+
+TIMEOUTS_EXCEED_LIMIT: Final = "timeouts-exceed-limit"
+"""The cause follows from the settings alone, so no log rule replaces it."""
+
+
+def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Cause:
+    """Return the cause, with the settings that meet the limit if the system knows any."""
+    sentence = (
+        f"{_deciding_setting(spec)} cannot meet the limit of {limit_s:g} s reliably, because a failover can then "
+        f"take up to {model.outage_s:g} s ({model.reason})."
+    )
+    symptom = ObservedSymptom(
+        kind=FindingKind.SLOW_RECOVERY, drill=load_drill("primary-power-off"), rto_s=limit_s
+    )
+    remedies = system(spec.system).remedies(spec, symptom)
+    if not remedies:
+        return Cause(TIMEOUTS_EXCEED_LIMIT, sentence, remedy="Shorten the cluster manager's timeouts.")
+    return Cause(
+        TIMEOUTS_EXCEED_LIMIT, sentence, change=SettingChange(remedies[0].settings, remedies[0].cost)
+    )
+
+
+def _deciding_setting(spec: ClusterSpec) -> str:
+    """Return the timeout that decides how soon the manager fails over, with its value: ``ttl: 30``."""
+    knob = system(spec.system).knob
+    if knob is not None:
+        key = knob.timing(spec, knob.steps[0])[0].partition("=")[0]
+        name = key.rpartition(".")[2]
+        if (value := knob.in_force(spec).get(name)) is not None:
+            return f"{name}: {value}"
+    return "The configured timeouts"
