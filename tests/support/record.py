@@ -1,6 +1,7 @@
 """What the sessions of one ``make test`` or ``make test-all`` add up to: which tests skipped, and what took longest.
 
 A pytest plugin that appends to the file that ``OUTLAST_TESTS_LOG`` names; as a program, it prints that file's sum.
+With ``--lacking``, it lists the tests that were skipped for a missing program instead.
 """
 
 from __future__ import annotations
@@ -63,15 +64,30 @@ def _name(report: pytest.TestReport | pytest.CollectReport) -> str:
     return report.nodeid.partition("@tests/")[0]
 
 
-def summary(path: Path) -> str:
-    """Return the sum of the sessions that were recorded, as text."""
+def _read(path: Path) -> tuple[dict[str, float], dict[str, str]]:
+    """Return how long each test took, and why each skipped test was skipped. A test's last session counts."""
     took: dict[str, float] = {}
-    skipped: defaultdict[str, list[str]] = defaultdict(list)
+    skipped: dict[str, str] = {}
     for line in path.read_text().splitlines():
         session = json.loads(line)
         took |= session["took_s"]
-        for test, reason in session["skipped"].items():
-            skipped[reason].append(test)
+        skipped = {test: reason for test, reason in skipped.items() if test not in session["took_s"]}
+        skipped |= session["skipped"]
+    return took, skipped
+
+
+def lacking(path: Path) -> list[str]:
+    """Return the tests that were skipped for lack of something that ``make systems`` or root provides."""
+    _, skipped = _read(path)
+    return [test for test, reason in skipped.items() if reason.startswith(LACKING)]
+
+
+def summary(path: Path) -> str:
+    """Return the sum of the sessions that were recorded, as text."""
+    took, reasons = _read(path)
+    skipped: defaultdict[str, list[str]] = defaultdict(list)
+    for test, reason in reasons.items():
+        skipped[reason].append(test)
     lines = [f"== {len(took)} tests; the longest:"]
     longest = sorted(took.items(), key=lambda item: -item[1])[:LONGEST]
     lines += [f"{seconds:7.1f} s  {test}" for test, seconds in longest]
@@ -81,4 +97,5 @@ def summary(path: Path) -> str:
 
 
 if __name__ == "__main__":
-    print(summary(Path(sys.argv[1])))
+    log = Path(sys.argv[-1])
+    print("\n".join(lacking(log)) if "--lacking" in sys.argv else summary(log))
