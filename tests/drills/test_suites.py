@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -74,6 +75,32 @@ def test_a_suite_passes_on_pg_auto_failover(name: str) -> None:
         "suite", name, "--system", "pg_auto_failover", "--profile", "fast", "--json", timeout_s=900
     )
     assert done.code == 0, done.out or done.err
+
+
+@pytest.mark.timeout(900)
+@needs("haproxy")
+def test_the_consensus_suite_tests_the_etcd_members_of_a_patroni_cluster() -> None:
+    done = outlast("suite", "consensus", "--system", "patroni-3dcs", "--json", timeout_s=800)
+    members = {member["drill"]: member for member in done.json["drills"]}
+    assert (done.json["ran"], done.json["skipped"]) == (9, 0)
+    assert_sound([check for member in members.values() for check in member["checks"]])
+    assert "etcd-node-" in members["re-election"]["checks"][0]["summary"]
+    assert members["kv-partition"]["replicas_equal"] is True
+    assert members["kv-partition"]["replay"].startswith("outlast suite consensus --only kv-partition")
+
+
+@pytest.mark.alone
+@pytest.mark.timeout(900)
+def test_the_command_that_a_slow_failover_prints_passes() -> None:
+    """With loop_wait 1 the leader key is always fresh, so this failover cannot take less than 30 s by luck."""
+    slow = ("--set", "patroni.ttl=35", "--set", "patroni.loop_wait=1")
+    failed = outlast("suite", "failover", "--only", "ten-records", *slow, timeout_s=400)
+    assert failed.code == 1
+    assert "ttl: 35 cannot meet the limit of 30 s" in failed.out
+    (line,) = (line for line in failed.out.splitlines() if "Try it" in line)
+    _outlast, *arguments = shlex.split(line.partition("Try it")[2])
+    passed = outlast(*arguments, timeout_s=400)
+    assert passed.code == 0, passed.out
 
 
 @pytest.mark.slow

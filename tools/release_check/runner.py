@@ -23,6 +23,7 @@ from tools.release_check import judge, plan
 from tools.release_check.plan import ROOT, Item
 
 import outlast
+from outlast.experiments.suites._applicability import NOTHING_TO_RUN
 
 HELP = """Run every shipped drill and suite, an assessment of each manager, and the manual, in real labs.
 Run it again to resume: it keeps each pass and failure until src/ changes. An item that is invalid beside other labs
@@ -129,6 +130,8 @@ def outcome(item: Item, logs: Path, exit_code: int) -> judge.Outcome:
         if item.kind == "guide":
             return judge.judge_pytest((logs / "junit.xml").read_text(), exit_code)
         report = json.loads((logs / "stdout").read_text())
+        if item.kind == "suite" and NOTHING_TO_RUN in report.get("error", {}).get("message", ""):
+            return "skipped", report["error"]["message"]
         if exit_code != EXIT_CODES[report["verdict"]]:
             return "failed", f"exit code {exit_code} with the verdict {report['verdict']}"
         if item.target == plan.ALERTS_DRILL:

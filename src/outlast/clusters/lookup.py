@@ -148,7 +148,11 @@ def reload(cluster: Cluster) -> Cluster:
     from outlast.config import read_stored_cluster
 
     path = cluster.lab.folder / SPEC_NAME
-    if not path.exists() or read_stored_cluster(path) == cluster.spec:
+    if not path.exists():
+        return cluster
+    stored = read_stored_cluster(path)
+    is_dcs_only = stored.system != cluster.spec.system  # no operator changes the members of a DCS
+    if is_dcs_only or stored == cluster.spec:
         return cluster
     return attach(cluster.lab.name, LOOK)
 

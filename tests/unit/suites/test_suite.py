@@ -78,6 +78,38 @@ async def test_a_suite_that_is_stopped_ends_early_with_what_there_is(tmp_path: P
     assert "interrupted before it finished" in junit(shown)
 
 
+@pytest.mark.parametrize(
+    ("name", "system", "reason"),
+    [
+        ("consensus", "streaming", "requires has-keys, which streaming does not support"),
+        ("consensus", "patroni", "requires 3 etcd members, and patroni has 1; use --set dcs=3"),
+        ("failover", "raftlog", "requires has-servers, which raftlog does not support"),
+    ],
+)
+async def test_a_suite_with_nothing_to_run_is_refused_before_a_lab_starts(name, system, reason):
+    shown: list[Any] = []
+    with patch.object(SuiteLabs, "cluster", AsyncMock()) as start, pytest.raises(UnavailableError) as refused:
+        await run_suite(load_suite(name), RunRequest(seed=1, system=system), shown.append)
+    assert f"the suite {name} has no test that can run on {system}" in refused.value.message
+    assert reason in refused.value.message
+    assert (start.call_count, shown) == (0, [])
+
+
+async def test_a_skipped_test_starts_no_lab_and_is_shown_in_its_place() -> None:
+    async def passes(_stage: Stage) -> list[Finding]:
+        return [expect("holds", True, "it does")]
+
+    checks = (SuiteCheck("skipped", "", passes, needs=("has-keys",)), SuiteCheck("runs", "", passes))
+    shown: list[Any] = []
+    with (
+        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec"]))) as start,
+        patch.object(suite_module, "wait_until_ready", AsyncMock()),
+    ):
+        await run_suite(Suite("x", "X", None, (), checks), RunRequest(seed=1), shown.append)
+    assert [member.to_document()["verdict"] for member in shown] == ["skipped", "pass"]
+    assert start.call_count == 1
+
+
 async def test_a_suite_names_the_systems_that_its_members_ran_on() -> None:
     suite = Suite("x", "X", None, ("kv-leader-kill", "monitor-kill"), ())
     with patch.object(SuiteLabs, "cluster", AsyncMock(side_effect=HostError("no lab"))):

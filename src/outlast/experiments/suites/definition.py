@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.config import drill_suites
+from outlast.config import ClusterSpec, drill_suites
 from outlast.config.document import Document, did_you_mean, read_document
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
@@ -45,6 +45,7 @@ class SuiteCheck:
         needs: Capabilities without which it is skipped, as in a drill.
         confined: It touches only its own tables, so it may run on an attached cluster.
         settings: ``key=value`` texts. With any, it gets a cluster of its own and need not repair it.
+        require: Raises UnavailableError for a cluster on which it is skipped. It is called before the lab starts.
     """
 
     name: str
@@ -53,6 +54,7 @@ class SuiteCheck:
     needs: tuple[str, ...] = ()
     confined: bool = False
     settings: tuple[str, ...] = ()
+    require: Callable[[ClusterSpec], None] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +66,7 @@ class Suite:
         settings: ``key=value`` texts for its clusters. The user's settings override them.
         watched: Its clusters have monitoring.
         own_systems: Each drill is about the system that it names, and is skipped when the user asks for another.
+        targets_dcs: On a cluster with a separate DCS, such as Patroni's etcd, the tests run on that DCS.
     """
 
     name: str
@@ -75,6 +78,7 @@ class Suite:
     settings: tuple[str, ...] = ()
     watched: bool = False
     own_systems: bool = False
+    targets_dcs: bool = False
 
     def only(self, names: Sequence[str]) -> Suite:
         """Return the suite with just these tests. Raises ConfigError for one that it lacks."""
@@ -151,6 +155,7 @@ def _read(name: str, path: Path, package: str | None) -> Suite:
         settings=file.settings,
         watched=file.watched,
         own_systems=file.own_systems,
+        targets_dcs=file.targets_dcs,
     )
 
 

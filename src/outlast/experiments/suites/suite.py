@@ -2,7 +2,8 @@
 
 The suite goes on whatever a test does, and a test that did not pass has a store. A drill that finds a known weakness
 of the system passes, and reports what it found. A test that needs a missing capability, fault or privilege is skipped
-with that reason. The verdict is the worst of the tests that ran, and ``invalid`` if none ran.
+with that reason, if possible without a lab. The verdict is the worst of the tests that ran. A suite in which every test
+is skipped is refused.
 
 Tests that want the same cluster share one lab for as long as each passes and leaves it healthy. With ``--lab``, all
 run on that lab.
@@ -32,6 +33,13 @@ from outlast.config._data_paths import require_loaded
 from outlast.config._imported import with_replacements
 from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.suites._applicability import (
+    NEEDS_OWN_CLUSTER,
+    nothing_to_run,
+    planned_subject,
+    require_runnable,
+    subject,
+)
 from outlast.experiments.suites.definition import Stage, Suite, SuiteCheck, expect, load_suite, suite_names
 from outlast.experiments.suites.expected import Case, Expected, expected_of, judged
 from outlast.experiments.suites.fast_forward import (
@@ -56,7 +64,6 @@ from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, code_report, error_finding
-from outlast.systems.base import CAPABILITIES
 from outlast.systems.registry import is_external
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES, with_kinds
@@ -75,7 +82,6 @@ __all__ = [
 
 WHOLE_TIMEOUT_S: Final = 120.0
 _WEAKNESS_OF: Final = "this test applies only to "
-_OWN_CLUSTER: Final = "this test needs its own cluster settings, so it cannot run in an existing lab"
 
 
 async def run_suite(
@@ -83,9 +89,14 @@ async def run_suite(
 ) -> SuiteReport:
     """Run a suite and return its report.
 
-    If it is cancelled, it removes its labs and returns the results so far, with the verdict ``fail``. Before anything
-    starts it raises ConfigError, or MissingExtraError if no test can run without an extra.
-    shown: is given each test's report as soon as the test has ended.
+    If it is cancelled, it removes its labs and returns the results so far, with the verdict ``fail``.
+
+    Args:
+        shown: Is given each test's report as soon as the test has ended. Skipped tests wait until one has run.
+
+    Raises:
+        ConfigError: A setting is invalid.
+        UnavailableError: No test can run on this cluster or machine. It is a MissingExtraError if an extra would help.
     """
     began, started = now_ns(), timestamp()
     of_drill = _on_own_system if suite.own_systems else _member
@@ -106,13 +117,14 @@ async def run_suite(
     labs = SuiteLabs(suite.name, request)
 
     async def of_member(member: _Member) -> MemberReport:
-        return judged(await _drill(member, labs, request), member.expected)
+        return judged(await _drill(member, suite, labs, request), member.expected)
 
     turns = [
-        _Turn(check.name, check.title, partial(_check, check, own, labs, request))
+        _Turn(check.name, check.title, partial(_check, check, own, suite, labs, request))
         for check, own in specs.items()
     ]
     turns += [_Turn(member.name, member.title, partial(of_member, member)) for member in members]
+    shown_count = 0
     try:
         for turn in turns:
             begun = now_ns()
@@ -126,7 +138,10 @@ async def run_suite(
                 finding = expect("ended_early", False, "interrupted before it finished")
                 report = await _code_report(turn.name, turn.title, spec, [finding], begun, labs, request)
             reports.append(report)
-            shown(report)
+            if shown_count or not isinstance(report, SkippedReport):
+                for waiting in reports[shown_count:]:
+                    shown(waiting)
+                shown_count = len(reports)
     finally:
         await labs.drop()
     if labs.trouble:
@@ -135,11 +150,13 @@ async def run_suite(
         reports.append(await _code_report("labs", title, spec, findings, now_ns(), labs, request))
         shown(reports[-1])
     ran = [report for report in reports if not isinstance(report, SkippedReport)]
+    if not ran:
+        raise nothing_to_run(suite, reports, request)
     return SuiteReport(
         suite=suite.name,
         title=suite.title,
-        system=", ".join(dict.fromkeys(report.system for report in ran)) or spec.system,
-        verdict=worst(report.verdict for report in ran) if ran else Verdict.INVALID,
+        system=", ".join(dict.fromkeys(report.system for report in ran)),
+        verdict=worst(report.verdict for report in ran),
         ended=ended or None,
         seed=request.seed,
         replay=request.replay,
@@ -242,7 +259,7 @@ def _of_case(case: Case, suite: Suite, request: RunRequest) -> _Member:
     planned = plan_drill(drill, None)
     sets = (*suite.settings, *case.sets, *request.cluster_overrides, *request.drill_overrides)
     if request.lab is not None:
-        elsewhere = _OWN_CLUSTER
+        elsewhere = NEEDS_OWN_CLUSTER
     elif request.system not in (None, case.system, spec.system):
         elsewhere = _WEAKNESS_OF + spec.system
     return _Member(case.name, case.title, planned, spec, case.system, sets, case.expected, elsewhere)
@@ -271,13 +288,16 @@ def _monitored(spec: ClusterSpec, suite: Suite) -> ClusterSpec:
     return with_kinds(spec, [kind for kind, service in SERVICES.items() if service.monitors])
 
 
-async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> MemberReport:
+async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunRequest) -> MemberReport:
     begun = now_ns()
     name = member.name
     sets = [word for text in member.sets for word in ("--set", text)]
     drill = member.planned.drill.name
     where = ("--lab", request.lab) if request.lab else ("--system", member.source)
-    replay = ["outlast", "drill", drill, *where, *sets, "--seed", str(request.seed)]
+    # `outlast drill` would run it on the cluster itself, and not on its DCS.
+    is_on_dcs = suite.targets_dcs and bool(member.spec.dcs)
+    what = ("suite", suite.name, "--only", name) if is_on_dcs else ("drill", drill)
+    replay = ["outlast", *what, *where, *sets, "--seed", str(request.seed)]
     folders: list[Path] = []
 
     def new_folder(_drill: str) -> Path:
@@ -294,9 +314,10 @@ async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> Membe
     try:
         if member.elsewhere:
             raise UnavailableError(member.elsewhere)
-        preflight(member.planned, member.spec, is_up=request.lab is not None)
+        tested_spec = planned_subject(suite, member.spec, request).spec if is_on_dcs else member.spec
+        preflight(member.planned, tested_spec, is_up=request.lab is not None)
         async with watch.running():
-            cluster = await labs.cluster(member.spec)
+            cluster = subject(suite, await labs.cluster(member.spec))
             before = cluster.spec
             result = await run_drill(cluster, prepare_drill(member.planned, cluster), own)
         if cluster.spec != before:  # upgraded, say
@@ -316,28 +337,22 @@ async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> Membe
     return replace(report, drill=name, title=member.title)
 
 
-async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request: RunRequest) -> MemberReport:
+async def _check(
+    check: SuiteCheck, spec: ClusterSpec, suite: Suite, labs: SuiteLabs, request: RunRequest
+) -> MemberReport:
     begun = now_ns()
     watch = OwnWatch()
     try:
-        if check.settings and request.lab is not None:
-            raise UnavailableError(_OWN_CLUSTER)
+        require_runnable(check, suite, spec, request)
         async with watch.running():
             cluster = await labs.cluster(spec)
-            for need in check.needs:
-                if not isinstance(cluster, CAPABILITIES[need]):
-                    raise UnavailableError(
-                        f"this test requires {need}, which {cluster.spec.system} does not support"
-                    )
             await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
             if isinstance(cluster, ConfinesLoad):
-                if not check.confined:
-                    raise UnavailableError("this test is not available on attached clusters")
                 await cluster.prepare_load()
         begun, watch = now_ns(), OwnWatch()  # what a lab takes to come up is not the check's
         request.say(f"{check.name}: {check.title}")
         async with watch.running(), operator(cluster, request.say):
-            findings = list(await check.run(Stage(cluster, request.seed, request.say)))
+            findings = list(await check.run(Stage(subject(suite, cluster), request.seed, request.say)))
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
         if isinstance(error, UnavailableError) and error.is_skippable:
             return skipped_report(check.name, check.title, error)

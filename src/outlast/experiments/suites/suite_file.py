@@ -87,6 +87,7 @@ class SuiteFile:
     settings: tuple[Annotated[Line, AfterValidator(_cluster_setting)], ...] = ()
     watched: Switch = False
     own_systems: Switch = False
+    targets_dcs: Switch = False
     drills: tuple[_Drill, ...] = ()
     checks: tuple[Annotated[Line, AfterValidator(_reference)], ...] = ()
     cases: tuple[CaseEntry, ...] = ()

@@ -1,4 +1,4 @@
-"""A running etcd cluster that is a database of its own, and no other system's store."""
+"""A running etcd cluster as the system under test."""
 
 from __future__ import annotations
 
@@ -128,8 +128,9 @@ class EtcdCluster(ConsensusCluster):
         return answer
 
     async def _request(self, node: NodeSpec, path: str, body: object, timeout_s: float) -> http.Answer:
+        address = (node.address, member.CLIENT_PORT)
         return await http.request(
-            self.lab, (node.address, member.CLIENT_PORT), "POST", path, timeout_s=timeout_s, body=body
+            http.Secured(self.lab), address, "POST", path, timeout_s=timeout_s, body=body
         )
 
 

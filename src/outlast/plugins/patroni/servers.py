@@ -23,7 +23,7 @@ from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
 from outlast.systems import hostnames, http, maintenance
-from outlast.systems.base import ClusterView, HealthCheck, NodeView, OutageModel, Role
+from outlast.systems.base import Cluster, ClusterView, HealthCheck, NodeView, OutageModel, Role
 from outlast.systems.builds import own_program
 from outlast.systems.credentials import Credentials
 from outlast.systems.wait import wait_for
@@ -97,6 +97,12 @@ class PatroniServers(OperableServers):
     async def dcs_leader(self) -> str | None:
         """Return the etcd member that leads."""
         return await etcd.leader(self.lab, self.site.dcs)
+
+    def dcs_cluster(self) -> Cluster:
+        """Return the etcd members of the site that takes writes, as a cluster of their own."""
+        from outlast.plugins.etcd._dcs import EtcdDcs  # here: only the consensus suite needs it
+
+        return EtcdDcs(self, self.site.dcs, self.start_etcd)
 
     async def leader_record(self) -> str | None:
         """Return who holds the leader's key in etcd. Raises ConnectionError when etcd does not answer."""

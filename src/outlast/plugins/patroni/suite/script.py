@@ -10,6 +10,7 @@ from typing import Final
 
 from outlast.checkers.base import Finding
 from outlast.clock import now_ns
+from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
@@ -155,13 +156,17 @@ def check(
     It is skipped on a Patroni that lacks what it needs, or what its settings ask for.
     """
 
-    async def run(stage: Stage) -> Sequence[Finding]:
-        if not isinstance(stage.cluster, PatroniCluster):
+    def require_patroni(spec: ClusterSpec) -> None:
+        if spec.system != "patroni":
             raise UnavailableError("this check requires a Patroni cluster")
-        await asyncio.to_thread(require, stage.cluster.spec, *needs)
+        require(spec, *needs)
+
+    async def run(stage: Stage) -> Sequence[Finding]:
+        assert isinstance(stage.cluster, PatroniCluster)
         script = PatroniScript(stage, stage.cluster)
         await steps(script)
         return script.findings
 
     name = steps.__name__.strip("_").replace("_", "-")
-    return SuiteCheck(name, str(steps.__doc__).rstrip("."), run, settings=("nodes=3", *settings))
+    title = str(steps.__doc__).rstrip(".")
+    return SuiteCheck(name, title, run, settings=("nodes=3", *settings), require=require_patroni)

@@ -9,6 +9,7 @@ from typing import Final
 
 from outlast.checkers.base import Finding
 from outlast.clock import now_ns, seconds_between
+from outlast.config import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
@@ -73,9 +74,12 @@ async def _same_bytes(stage: Stage) -> Sequence[Finding]:
     ]
 
 
-async def _synchronous(stage: Stage) -> Sequence[Finding]:
-    if stage.cluster.spec.sync == "off":
+def _require_sync(spec: ClusterSpec) -> None:
+    if spec.sync == "off":
         raise UnavailableError("synchronous replication is off; use --set sync=on")
+
+
+async def _synchronous(stage: Stage) -> Sequence[Finding]:
     leads = await toolkit.primary(stage)
     rows = await ask_above(stage, leads, f"SELECT application_name, sync_state FROM {STANDBYS} r ORDER BY 1")
     waited = [name for name, state in rows if state in ("sync", "quorum")]
@@ -200,7 +204,7 @@ async def _late_packets(stage: Stage) -> Sequence[Finding]:
 
 
 CHECKS: Final = tuple(
-    SuiteCheck(name, title, run, ("has-servers", "has-primary"))
+    SuiteCheck(name, title, run, ("has-servers", "has-primary"), require=_require_sync if run is _synchronous else None)
     for name, title, run in (
         ("slots", "Every standby has an active replication slot", _slots),
         ("streaming", "Every standby is streaming with low replay lag", _streaming),

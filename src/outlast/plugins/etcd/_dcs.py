@@ -1,0 +1,86 @@
+"""The etcd members of a cluster manager, seen as an etcd cluster that workloads and faults can address."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.errors import ClusterError, UnavailableError
+from outlast.history.history import NodeContent
+from outlast.plugins.etcd.cluster import EtcdCluster
+from outlast.plugins.etcd.section import ETCD
+from outlast.systems.base import Cluster
+
+MEMBERS_MIN: Final = 3
+_ALL_KEYS: Final = {"key": "AA==", "range_end": "AA=="}
+"""A zero byte at both ends, in base64, is etcd's range of all keys."""
+
+
+class EtcdDcs(EtcdCluster):
+    """The DCS of a running cluster. Its manager goes on using it.
+
+    Args:
+        owner: The cluster that the DCS belongs to.
+        members: Its etcd members.
+        start_member: Starts the member of that name as the owner does.
+    """
+
+    def __init__(
+        self, owner: Cluster, members: Sequence[NodeSpec], start_member: Callable[[str], Awaitable[None]]
+    ) -> None:
+        if len(members) < MEMBERS_MIN:
+            raise UnavailableError(
+                f"this test requires {MEMBERS_MIN} etcd members, and {owner.spec.name} has {len(members)}; "
+                f"use --set dcs={MEMBERS_MIN}"
+            )
+        super().__init__(owner.lab, _etcd_spec(owner.spec, members), owner.credentials)
+        self._start_member = start_member
+
+    async def start_server(self, node: NodeSpec) -> None:
+        await self._start_member(node.name)
+
+    async def position(self) -> int:
+        """Return the newest revision. The manager keeps writing, so members can be compared only at a fixed one."""
+        leader = await self.primary()
+        if leader is None:
+            raise ClusterError("the DCS has no leader")
+        answer = await self._key_request(leader, "/v3/kv/range", {**_ALL_KEYS, "count_only": True})
+        header = answer.field("header")
+        if not isinstance(header, dict):
+            raise ClusterError(f"{leader} did not report its revision")
+        return int(header["revision"])
+
+    async def content(self, node: str, position: int) -> NodeContent | None:
+        """Return a hash of the member's own copy of all keys at a revision; None until it has that revision."""
+        request = {**_ALL_KEYS, "revision": position, "serializable": True}
+        try:
+            pairs = (await self._key_request(node, "/v3/kv/range", request)).field("kvs")
+        except ClusterError:
+            return None
+        digest = hashlib.sha256(json.dumps(pairs, sort_keys=True).encode()).hexdigest()
+        count = len(pairs) if isinstance(pairs, list) else 0
+        return NodeContent(node, position, {"keys": f"{digest[:16]} at revision {position}"}, {"keys": count})
+
+
+def _etcd_spec(owner: ClusterSpec, members: Sequence[NodeSpec]) -> ClusterSpec:
+    """Return the specification of an etcd cluster with these members and the owner's settings for etcd."""
+    first, *others = members
+    spec = ClusterSpec(
+        name=owner.name,
+        system="etcd",
+        nodes=(replace(first, role="primary"), *(replace(member, role="standby") for member in others)),
+        profile=owner.profile,
+        fsync=True,  # the owner's setting applies to PostgreSQL only
+        tls=owner.tls,
+        subnet=owner.subnet,
+        runtime=owner.runtime,
+        image=owner.image,
+        bin={name: path for name, path in owner.bin.items() if name == "etcd"},
+        differences=owner.differences,
+        accept_differences=owner.accept_differences,
+    )
+    return ETCD.replace(spec, ETCD.of(owner))

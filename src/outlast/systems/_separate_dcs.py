@@ -1,0 +1,16 @@
+"""The capability of a cluster whose DCS can be tested as a cluster in its own right."""
+
+from __future__ import annotations
+
+from typing import Protocol, runtime_checkable
+
+from outlast.systems.base import Cluster
+
+
+@runtime_checkable
+class HasSeparateDcs(Protocol):
+    """Runs its DCS on hosts of its own."""
+
+    def dcs_cluster(self) -> Cluster:
+        """Return the DCS as a cluster in the same lab. Raises UnavailableError if it is too small to be tested."""
+        ...
