@@ -13,7 +13,7 @@ DIFFERENCES_CHECK: Final = "differences"
 
 
 def difference_findings(cluster: Mapping[str, object]) -> list[Finding]:
-    """Return the finding on a cluster document's decisive differences, or nothing if it has none."""
+    """Return a finding about the decisive differences in a cluster document, or an empty list if there are none."""
     differences = differences_in(cluster)
     if not (summary := decisive_summary(differences)):
         return []
@@ -25,7 +25,14 @@ def difference_findings(cluster: Mapping[str, object]) -> list[Finding]:
 
 
 def unless_lacking(finding: Finding, cluster: Mapping[str, object], gap: object) -> Finding:
-    """Return a failure as unknown if the lab lacked something that the files need. gap: see ``LAB_GAP``."""
+    """Turn a failure into ``unknown`` if the lab lacked something that the user's files need.
+
+    The failure stands if the user accepted the differences, or if writes were lost under asynchronous
+    replication, which can lose them in any lab.
+
+    Args:
+        gap: The run's ``LAB_GAP`` note, which names what was missing. It is falsy if nothing was.
+    """
     is_inherent = finding.name == "lost_writes" and cluster.get("sync") == "off"
     if not gap or finding.verdict is not Verdict.FAIL or is_inherent or cluster.get("accept_differences"):
         return finding

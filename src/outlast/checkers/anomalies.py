@@ -1,4 +1,4 @@
-"""The finding of a checker for which every anomaly is a failure."""
+"""Builds the finding for checkers that treat every anomaly as a failure."""
 
 from __future__ import annotations
 
@@ -11,9 +11,12 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 def finding_of(
     name: str, anomalies: Iterable[tuple[str, str, tuple[int, ...]]], sound: str, shown_each: int
 ) -> Finding:
-    """Return a finding whose value is the number of anomalies: each its kind, what happened, and the ops involved.
+    """Return a finding whose value is the number of anomalies.
 
-    sound: the summary if there is none. shown_each: how many of each kind become evidence.
+    Args:
+        anomalies: The kind, the description and the operation indices of each anomaly.
+        sound: The summary to use if there are no anomalies.
+        shown_each: The maximum number of anomalies of each kind to include as evidence.
     """
     counts: Counter[str] = Counter()
     evidence: list[Evidence] = []

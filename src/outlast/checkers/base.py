@@ -1,4 +1,4 @@
-"""What every checker is: a pure function from a history to a finding."""
+"""The checker interface. A checker is a pure function from a history to a finding."""
 
 from __future__ import annotations
 
@@ -33,7 +33,8 @@ _WORST_FIRST = (Verdict.FAIL, Verdict.INVALID, Verdict.UNKNOWN, Verdict.PASS)
 def worst(verdicts: Iterable[Verdict]) -> Verdict:
     """Return the worst of several verdicts: fail, then invalid, then unknown, then pass.
 
-    A found violation stands whatever else went wrong, so fail outranks all. No verdicts at all is unknown.
+    A violation that was found is real whatever else went wrong, so ``fail`` ranks first. The result is
+    ``unknown`` if there are no verdicts.
     """
     seen = set(verdicts)
     return next((verdict for verdict in _WORST_FIRST if verdict in seen), Verdict.UNKNOWN)
@@ -91,7 +92,11 @@ class Finding:
 
 
 def omitted_cases(stated: int | None, anomalies: Mapping[str, int], evidence: Sized) -> int:
-    """Return how many cases a finding has beyond those in its evidence. stated: its ``omitted``."""
+    """Return how many of a finding's cases its evidence leaves out.
+
+    Args:
+        stated: The finding's ``omitted`` field. If it is None, the number is derived from the anomaly counts.
+    """
     return max(0, sum(anomalies.values()) - len(evidence) if stated is None else stated)
 
 
@@ -100,7 +105,7 @@ class Checker(Protocol):
 
     @property
     def name(self) -> str:
-        """Its name in drills and reports, such as ``lost_writes``."""
+        """The name of the check in drills and reports, such as ``lost_writes``."""
         ...
 
     def check(self, history: History, deadline: int) -> Finding:
@@ -113,8 +118,11 @@ def run_checker(
 ) -> Finding:
     """Run one checker and return its finding with its elapsed time.
 
-    A checker that crashes or runs out of memory gives ``unknown`` with the place it crashed: it has not
-    shown anything. passing: exceptions that are the caller's to report. Source: Jepsen checker.clj, check-safe.
+    A checker that crashes or runs out of memory has proved nothing, so its verdict is ``unknown``. The
+    summary of a crash includes its location. Source: Jepsen checker.clj, check-safe.
+
+    Args:
+        passing: Exception types that propagate to the caller instead of becoming a finding.
     """
     start = time.monotonic_ns()
     try:

@@ -13,11 +13,11 @@ from outlast.history.history import History
 
 @dataclass(frozen=True, slots=True)
 class Combined:
-    """Runs the same check for each part. The worst one decides.
+    """Runs the same check for each workload and reports the worst result.
 
-    Args:
-        parts: the checkers, by the name of their workload.
-        add_up: whether the limit is on the sum of their values, as for lost writes.
+    Attributes:
+        parts: The checkers, by workload name.
+        add_up: Whether the limit applies to the sum of their values, as it does for lost writes.
     """
 
     parts: Mapping[str, Checker]
@@ -25,11 +25,11 @@ class Combined:
 
     @property
     def name(self) -> str:
-        """The name that all parts have."""
+        """The name of the check, which all parts share."""
         return next(iter(self.parts.values())).name
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return a finding with the summary of each part, and their evidence, the worst first."""
+        """Return one finding that joins the summaries of all parts and lists their evidence, worst first."""
         found = {label: part.check(history, deadline) for label, part in self.parts.items()}
         verdict = worst(finding.verdict for finding in found.values())
         ordered = sorted(
@@ -50,7 +50,10 @@ class Combined:
 
 
 def innermost(checker: Checker) -> Iterator[Checker]:
-    """Yield the checkers that do the work inside Combined and OnRequests, or the checker itself."""
+    """Unwrap ``Combined`` and ``OnRequests``, and yield the checkers inside.
+
+    Any other checker is yielded as it is.
+    """
     if isinstance(checker, Combined):
         for part in checker.parts.values():
             yield from innermost(part)

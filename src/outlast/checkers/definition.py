@@ -1,8 +1,8 @@
-"""How a check is declared: its name, its limit, the workloads that it suits and the terms of its checker.
+"""Declarations of checks: their names, their limits, the workloads they apply to and their checkers' inputs.
 
-A plugin lists each ``CheckDefinition`` under ``checks``. Drill files, ``ls checks``, the schema and the reports take
-all that they know about a check from there. Every command that reads a drill imports the declarations, so they
-import their checkers only when one is made.
+A plugin lists each ``CheckDefinition`` under ``checks``. That is the only source of information about a check
+for drill files, ``ls checks``, the schema and the reports. Every command that reads a drill imports the
+declarations, so a declaration imports its checker only when the checker is created.
 """
 
 from __future__ import annotations
@@ -25,33 +25,35 @@ Limit = bool | int | float
 
 
 class LimitKind(StrEnum):
-    """What a drill may write for a limit."""
+    """The type of value that a limit takes in a drill."""
 
     COUNT = "count"
     """An integer."""
     SECONDS = "seconds"
     """A number, or a duration such as ``30s``."""
     SHARE = "share"
-    """From 0 to 1."""
+    """A fraction from 0 to 1."""
     FACT = "true or false"
-    """Whether it is checked at all."""
+    """A boolean that turns the check on or off."""
 
 
 @dataclass(frozen=True, slots=True)
 class LimitDefinition:
-    """A key of a drill's ``checks``. Checks that judge the same key share one definition.
+    """A key under a drill's ``checks``. Checks that enforce the same key share one definition.
 
     Attributes:
         name: The key.
-        about: What is limited, in one line.
-        default: The limit where a drill states none.
-        at_least: Whether it is a minimum and not a maximum.
-        adds_up: Whether it limits the sum over a drill's workloads. Otherwise it must hold for each.
-        of_writers: Whether a workload that only reads is exempt when another one writes.
-        whole_run: Whether it is measured over the whole duration, which rules out ``until: recovered``.
-        includes_detection: Whether the figure includes the time to detect a dead node, which fast-forward skips.
-        needs_servers: True if only database servers can be measured, False if only members of a consensus group.
-        rank: Its place in listings, lowest first.
+        about: A one-line description of what is limited.
+        default: The limit to use if the drill sets none.
+        at_least: Whether the limit is a minimum instead of a maximum.
+        adds_up: Whether it limits the sum over a drill's workloads. Otherwise it must hold for each workload.
+        of_writers: Whether a read-only workload is exempt when another workload writes.
+        whole_run: Whether it is measured over the full duration, which rules out ``until: recovered``.
+        includes_detection: Whether the figure includes the time to detect a dead node, which fast-forward
+            skips.
+        needs_servers: True if it applies only to database servers, False if it applies only to members of a
+            consensus group, and None if it applies to both.
+        rank: The sort order in listings, lowest first.
         zero_means_none: Whether a minimum of 0 forbids the event, instead of allowing any number.
     """
 
@@ -100,53 +102,64 @@ class LimitDefinition:
 
 
 class Per(Enum):
-    """How often a check is made for a drill."""
+    """Whether a check runs once for a drill or once for each workload."""
 
     DRILL = auto()
-    """Once, if its limit is stated or has a default."""
+    """The check runs once, if its limit is set or has a default."""
     WORKLOAD = auto()
-    """For each workload that lists it in ``checkers``, and if its limit is stated, for each that it suits."""
+    """The check runs for each workload that lists it in ``checkers``.
+
+    If the drill sets its limit, the check also runs for each workload that its ``suits`` function accepts.
+    """
 
 
 class Slowed(Enum):
-    """What a check measures that an overloaded machine can spoil. ``overload_delay`` weighs each kind."""
+    """How an overloaded machine can distort what a check measures.
+
+    ``overload_delay`` estimates the largest possible effect for each kind.
+    """
 
     NEVER = auto()
-    """Nothing: overload cannot lose a write or make two writers."""
+    """Overload has no effect. For example, it cannot cause data loss or split brain."""
     TIMERS = auto()
-    """Seconds that are mostly timeouts, such as an outage."""
+    """A duration that consists mostly of timeouts, such as an outage."""
     WORK = auto()
-    """Seconds that are mostly work, such as a replay."""
+    """A duration that consists mostly of work, such as WAL replay."""
     RATE = auto()
-    """Operations a second."""
+    """Operations per second."""
     SHARE = auto()
-    """The share of operations that succeeded."""
+    """The fraction of operations that succeeded."""
     ERRORS = auto()
     """The number of operations that failed."""
     EVENTS = auto()
-    """Something that one delay can cause, such as a promotion. Overload excuses it only if the check is ``awaited``,
-    or if its symptom is a failover: nothing else can be weighed."""
+    """An event that a single delay can cause, such as a promotion.
+
+    Overload can explain such a failure only if the check is ``awaited`` or its symptom is a failover. For
+    other events, there is nothing to compare the measured delays with.
+    """
     WAITS = auto()
     """Steps that Outlast waits for, with timeouts that it extends on a slow machine."""
 
 
 @dataclass(frozen=True, slots=True)
 class CheckDefinition:
-    """One check.
+    """The declaration of one check.
 
     Attributes:
         name: Its name in the plugin's ``checks`` and in a workload's ``checkers``.
-        make: Returns its checker. None for a finding that the run itself makes.
-        limit: The key of a drill's ``checks`` that it judges.
-        suits: Whether stating the limit adds it for a workload that does not list it.
-        own_ops: Whether it reads only its workload's operations, so that other workloads can share the drill.
-        finding: Its checker's name, if that differs from its own.
+        make: Creates its checker. It is None for a finding that the run produces itself.
+        limit: The key under a drill's ``checks`` that it enforces.
+        suits: Returns whether setting the limit enables the check for a workload that does not list it.
+        own_ops: Whether it reads only its own workload's operations, so that other workloads can share the
+            drill.
+        finding: The name of its checker's findings, if that differs from ``name``.
         title: The heading of its finding in the HTML report.
         slowed: How overload can make it fail. A failure that the measured delays explain is ``invalid``.
-        awaited: Whether it fails without a figure when a node has not come back in time.
-        late_anomalies: The anomalies that lateness alone can cause, in a check that is otherwise never slowed.
-        symptom: What a failure looks like, which selects the log rules that may explain it.
-        after_mistake: The check that takes its place in a drill that deletes rows on purpose.
+        awaited: Whether it fails without a measured value when a node has not recovered in time.
+        late_anomalies: The anomalies that delays alone can cause, in a check that overload does not otherwise
+            affect.
+        symptom: The kind of symptom that a failure shows, which selects the log rules that may explain it.
+        after_mistake: The check that replaces it in a drill that deletes rows on purpose.
         extra: The optional part of Outlast that its checker needs.
     """
 
@@ -166,7 +179,7 @@ class CheckDefinition:
     after_mistake: str = ""
     extra: str = ""
     _only_with: tuple[str, ...] = ()
-    """Parameters of the workload, one of which the drill must set for the check to be made."""
+    """If this is not empty, the check runs only if the drill sets at least one of these workload parameters."""
 
     @property
     def key(self) -> str:
@@ -174,7 +187,7 @@ class CheckDefinition:
         return self.limit.name if self.limit else ""
 
     def may_be_late(self, anomalies: Collection[str]) -> bool:
-        """Whether delays alone can make it fail with these anomalies."""
+        """Return whether delays alone can make the check fail with these anomalies."""
         return self.slowed is not Slowed.NEVER or (bool(anomalies) and set(anomalies) <= self.late_anomalies)
 
 
@@ -183,24 +196,30 @@ CONSISTENCY: Final[Mapping[str, str]] = {
     "repeatable-read": "snapshot-isolation",
     "serializable": "serializable",
 }
-"""What PostgreSQL promises at each isolation level. Source: its manual, "Transaction Isolation": its repeatable read
-is snapshot isolation, its serializable adds the detection of dangerous structures (Ports, Grittner, VLDB 2012)."""
+"""The consistency level that PostgreSQL guarantees at each isolation level.
+
+Its repeatable read is snapshot isolation, and its serializable adds the detection of dangerous structures.
+Sources: the PostgreSQL manual, "Transaction Isolation"; Ports and Grittner, VLDB 2012.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadTraits:
-    """What a check may know about a workload.
+    """The properties of a workload that checks can depend on.
 
     Attributes:
-        checkers: The checks that it lists.
-        functions: Those of its operations, which tell them from another workload's.
-        read_function: That of its reads; "" if it has none.
-        write_function: That of the writes which the final read finds.
+        checkers: The names of the checks that the workload lists.
+        functions: The function names of its operations, which distinguish them from those of other workloads.
+        write_function: The function name of the writes that the final read returns.
+        read_function: The function name of its reads, or "" if it has none.
         is_read_back: Whether the final read lists the values that it wrote.
-        names_timelines: Whether each acknowledgement names the timeline that it came from.
-        is_program: Whether it is a program that is always asking, and reports only what it chooses.
-        lost_writes_checker: The workload's method of this name, if it has one: it makes the checker of ``acked_lost``.
-        checker_on_requests: Likewise, for a workload whose clients are judged one by one: see ``Terms.on_requests``.
+        names_timelines: Whether each acknowledgement records the timeline that it came from.
+        is_program: Whether it is an external program, which may have a request pending at any time and need
+            not report every operation.
+        lost_writes_checker: The workload's method of this name, if it has one. It creates the checker for
+            ``acked_lost``.
+        checker_on_requests: The workload's method of this name, if its clients are checked separately. See
+            ``Terms.on_requests``.
     """
 
     name: str = ""
@@ -217,7 +236,7 @@ class WorkloadTraits:
 
     @property
     def has_unique_writes(self) -> bool:
-        """Whether each write has a value of its own, by which evidence can name it."""
+        """Whether each write has a unique value, by which evidence can identify it."""
         return "lost_writes" in self.checkers
 
 
@@ -226,15 +245,15 @@ _NO_WORKLOAD: Final = WorkloadTraits()
 
 @dataclass(frozen=True, slots=True)
 class Terms:
-    """The limits and context of a drill's checks on one cluster.
+    """The limits and context from which the checkers of a drill on one cluster are created.
 
     Attributes:
-        model_outage_s: The outage that the system's timing model allows.
-        planned: The number of injections in the drill's plan.
-        priorities: For promotion, by node.
-        relink_s: See ``Rejoin``.
-        workload: The workload whose operations are judged; "" for a check of the whole drill.
-        traits: Of that workload.
+        model_outage_s: The downtime that the system's timing model allows.
+        planned: The number of fault injections in the drill's plan.
+        priorities: The promotion priority of each node.
+        relink_s: The extra time that a node may take to reconnect after a network fault. See ``Rejoin``.
+        workload: The workload whose operations are checked, or "" for a check of the entire drill.
+        traits: The traits of that workload.
         fails_over: False if the settings rule out an automatic failover.
     """
 
@@ -253,11 +272,11 @@ class Terms:
         return self.drill.workload[self.workload].params
 
     def limit(self, name: str) -> Limit | None:
-        """Return the limit that the drill states, else the default; None where there is neither."""
+        """Return the limit that the drill sets, or else its default, which may be None."""
         return self.drill.checks.get(name, LIMITS[name].default)
 
     def number(self, name: str) -> float:
-        """Return a limit that is a number. Raises ConfigError if it is not stated and has no default."""
+        """Return a numeric limit. Raise ConfigError if the drill does not set it and it has no default."""
         limit = self.limit(name)
         if limit is None:
             file, hint = f"drill {self.drill.name}", f"--set checks.{name}=…"
@@ -267,22 +286,23 @@ class Terms:
         return float(limit)
 
     def count(self, name: str) -> int:
-        """Return a limit that is a whole number."""
+        """Return a limit as an integer."""
         return int(self.number(name))
 
     def outage_s(self) -> float:
-        """Return the outage that is allowed, seconds: the drill's limit, else the model's."""
+        """Return the allowed downtime: the drill's limit if it sets one, or else the timing model's."""
         return float(self.drill.checks.get("outage_s", self.model_outage_s))
 
     def on_requests(self, checker: Checker, access: str = "all", *, add_up: bool = False) -> Checker:
-        """Apply a checker that was made for the workload ``REQUESTS`` to this workload, whatever its operations are.
+        """Adapt a checker that was created for the workload ``REQUESTS`` to this workload's operations.
 
         Args:
-            checker: One that needs only the times and outcomes of operations.
+            checker: A checker that needs only the times and outcomes of operations.
             access: Which operations it sees: ``reads``, ``writes`` or ``all``.
-            add_up: Whether its values are summed, where the workload's clients are judged one by one.
+            add_up: Whether to sum its values if the workload's clients are checked separately.
         """
-        from outlast.checkers.availability.requests import Access, OnRequests, Requests  # here: numpy
+        # Imported late because it loads numpy.
+        from outlast.checkers.availability.requests import Access, OnRequests, Requests
 
         if self.traits.checker_on_requests:
             return self.traits.checker_on_requests(self, checker, add_up)
@@ -293,7 +313,7 @@ class Terms:
 
     @property
     def functions(self) -> tuple[str, ...]:
-        """The functions of the workload; none, which means all, when it is the drill's only one."""
+        """The workload's function names. If the drill has no other workload, this is empty, which selects all."""
         return self.traits.functions if len(self.drill.workload) > 1 else ()
 
     @property
@@ -303,14 +323,17 @@ class Terms:
 
     @property
     def deletes_rows(self) -> bool:
-        """Whether the drill deletes rows on purpose and restores them: what is left says nothing about the cluster."""
+        """Whether the drill deletes rows on purpose and restores them.
+
+        In such a drill, a missing row does not show that the cluster lost data.
+        """
         mistakes = ("mistake" in (entry.action, entry.fault) for entry in self.drill.timeline)
         return bool(self.limit("restorable")) and any(mistakes)
 
 
 class _Checks(Registry[CheckDefinition]):
     def items(self) -> list[tuple[str, CheckDefinition]]:  # type: ignore[override]
-        """Return the checks in the order of reports. One that is declared wrongly is left out with a warning."""
+        """Return the checks in report order. A check with an invalid declaration is skipped with a warning."""
         limits: dict[str, LimitDefinition | None] = {}
         sound = []
         for name, check in super().items():
@@ -342,18 +365,19 @@ class _Limits(Mapping[str, LimitDefinition]):
 
 
 CHECKS: Final[Registry[CheckDefinition]] = _Checks("checks", CheckDefinition)
-"""The checks of all plugins by name, in the order in which they are made and reported."""
+"""The checks of all plugins by name, in the order in which they are run and reported."""
 LIMITS: Final[Mapping[str, LimitDefinition]] = _Limits()
-"""Their limits by key."""
+"""The limits of all checks, by their key under a drill's ``checks``."""
 
 
 def definition_of(finding: str) -> CheckDefinition:
-    """Return the check that makes the findings of this name.
+    """Return the definition of the check that produces findings with this name.
 
-    A suite's own findings have no declaration, nor have those of a plugin that is no longer installed. One of these
-    counts as a time if its name ends in the unit ``_s``.
+    A suite's own findings have no declaration, and neither do those of a plugin that is no longer installed.
+    They get a default definition, which treats the value as a duration if the name ends in ``_s``.
     """
-    for checks in (CHECKS.built_in, CHECKS.values):  # the second reads entry points, which takes time
+    # Try the built-in checks first, because reading the plugins' entry points is slow.
+    for checks in (CHECKS.built_in, CHECKS.values):
         found = [check for check in checks() if finding in (check.name, check.finding)]
         if found:
             return min(found, key=lambda check: check.name != finding)
@@ -361,7 +385,7 @@ def definition_of(finding: str) -> CheckDefinition:
 
 
 class OnDemand:
-    """Stands in for a module, and imports it when one of its names is first used."""
+    """A lazy import: the module is imported when one of its attributes is first used."""
 
     def __init__(self, module: str) -> None:
         self._module = module
@@ -371,5 +395,5 @@ class OnDemand:
 
     @classmethod
     def each(cls, package: str, modules: str) -> list[OnDemand]:
-        """Return one for each of a package's modules, which are separated by spaces."""
+        """Return a lazy import for each name in ``modules``, a space-separated list of modules in the package."""
         return [cls(f"{package}.{module}") for module in modules.split()]

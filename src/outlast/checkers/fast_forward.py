@@ -1,4 +1,8 @@
-"""What fast-forward means for a verdict: figures that the skipped time would flatter are measured and not judged."""
+"""Adjusts the findings of a run that used fast-forward to skip failure detection.
+
+Figures that normally include the detection time look better than they would be in reality, so they are
+reported but not compared with their limits.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +16,16 @@ from outlast.history.history import History
 
 
 def flattered_limit(finding: str) -> str:
-    """Return the limit of a finding whose figure includes the time to detect a dead node; "" for any other."""
+    """Return the key of a finding's limit if its figure includes the time to detect a dead node, or else ""."""
     limit = definition_of(finding).limit
     return limit.name if limit and limit.includes_detection else ""
 
 
 def with_fast_forward(findings: Sequence[Finding], history: History, *, requested: bool) -> list[Finding]:
-    """Return a run's findings with one on fast-forward, if that was requested or attempted.
+    """Return a run's findings, plus one about fast-forward if it was requested or attempted.
 
-    Where detection was skipped, the flattered checks are marked as not judged. Where it never was, they stand, and
-    the run is ``invalid`` because it did not do what was asked.
+    If detection was skipped, the limits that include detection time are not enforced. If it was never
+    skipped, the findings are unchanged, and the run is ``invalid`` because it did not do what was requested.
     """
     attempts = "; ".join(map(str, detection_skips(history.faults)))
     if not attempts and not requested:
@@ -38,13 +42,13 @@ def with_fast_forward(findings: Sequence[Finding], history: History, *, requeste
 
 
 def _not_judged(finding: Finding, has_other_faults: bool) -> Finding:
-    # Without a value there is no figure to flatter: for example, no write was ever acknowledged again.
+    # Fast-forward cannot have improved a finding that has no value, for example because writes never resumed.
     if not (key := flattered_limit(finding.name)) or finding.value is None:
         return finding
     never_ended = any(piece.details.get("ended") is False for piece in finding.evidence)
     verdict = finding.verdict
     if verdict is Verdict.FAIL:
-        # A fault that ran in real time may be what missed the limit.
+        # Another fault, which ran in real time, may have caused the violation.
         verdict = Verdict.UNKNOWN if never_ended or has_other_faults else Verdict.PASS
     limit = "" if finding.limit is None else f" against its limit of {finding.limit}"
     summary = f"{finding.summary}; {key} is not checked{limit}, because failure detection was skipped"

@@ -1,4 +1,7 @@
-"""Did the experiment happen? A fault that had no effect, did not last or could not be healed proves nothing."""
+"""Checks that the faults were injected as planned.
+
+A run proves nothing if a fault had no effect, ended too early or could not be healed.
+"""
 
 from __future__ import annotations
 
@@ -15,18 +18,22 @@ from outlast.units import NS_PER_S
 
 @dataclass(frozen=True, slots=True)
 class FaultEffects:
-    """``invalid`` when a planned fault had no effect, leaked, was never injected or could not be healed.
+    """Checks that every planned fault was injected, took effect, lasted as planned and was healed.
 
-    What a cluster lacks then is Outlast's doing; where it is the cluster's that it does not come back, ``recovery`` and
-    ``rejoin`` report it. ``fail`` when the manager accepted an operation and did not finish it. planned: how many
-    injections the plan holds.
+    Otherwise the verdict is ``invalid``, because the problem lies with Outlast and not with the cluster. A
+    cluster that does not recover after a successful heal is reported by ``recovery`` and ``rejoin`` instead.
+    The verdict is ``fail`` if the cluster manager accepted an operation and did not finish it, and
+    ``unknown`` if a fault's effect could not be confirmed.
+
+    Attributes:
+        planned: The number of injections in the plan.
     """
 
     planned: int = 0
     name: str = "fault_effects"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge the records of the faults. O(faults)."""
+        """Check the run's fault records. O(faults)."""
         faults = history.faults
         hung = [fault for fault in faults if fault.ending == Ending.HUNG]
         unhealed = [fault for fault in faults if fault.healed_ns is None and not fault.permanent]
@@ -61,10 +68,10 @@ class FaultEffects:
 
 
 def unless_unhealed(finding: Finding, history: History) -> Finding:
-    """Return ``invalid`` for a failure that a fault which Outlast could not heal may have caused; else the finding.
+    """Turn a failure into ``invalid`` if a fault that Outlast could not heal may have caused it.
 
-    Such a fault keeps nodes away and clients waiting. It excuses no lost write, no two writers, no tables that differ,
-    and nothing that was over before Outlast tried to heal it.
+    An unhealed fault keeps nodes down and clients waiting. It does not explain data loss, split brain,
+    replicas that differ, or anything that was over before Outlast tried to heal it.
     """
     unhealed = [fault for fault in history.faults if _heal_failed(fault)]
     if not unhealed or finding.verdict is not Verdict.FAIL:
@@ -83,7 +90,7 @@ def unless_unhealed(finding: Finding, history: History) -> Finding:
 
 
 def _heal_failed(fault: FaultRecord) -> bool:
-    """Whether its healing was tried in vain: when it was due, or after an injection that failed half-way."""
+    """Return whether Outlast tried and failed to heal a fault, either on schedule or after a partial injection."""
     was_tried = fault.healing_ns is not None or fault.effective is None
     return was_tried and fault.healed_ns is None and not fault.permanent and fault.ending != Ending.HUNG
 
@@ -93,7 +100,7 @@ def _given_up_ns(fault: FaultRecord) -> int:
 
 
 def _shortened(faults: Sequence[FaultRecord]) -> str:
-    """Return a clause on the faults that the cluster or another step ended before they were healed."""
+    """Return a summary clause about the faults that the cluster or another step ended before they were healed."""
     short = [fault for fault in faults if fault.ending in (Ending.RECOVERED, Ending.INTERRUPTED)]
     if len(short) == 1:
         return f"; {short[0].fault} {_how_it_ended(short[0])}"

@@ -1,4 +1,4 @@
-"""The front door: which checkers a model means, and their findings on a history, ours or anyone's."""
+"""Selects the checkers for a model and runs them on a history, whether Outlast or another tool recorded it."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from outlast.history.history import JSON, History
 from outlast.history.op import Outcome
 
 DEFAULT_TIMEOUT_S: Final = 600.0
-"""How long all checkers of a history may take together, when nothing else is said."""
+"""The default time limit for all checkers of a history together."""
 _AFTER_FAILURE_S: Final = 3.0
-"""How long a checker may search once another has settled the verdict."""
+"""The time limit for each remaining checker once another one has found a violation."""
 CONSISTENCIES: Final = tuple(reversed(LEVELS))
-"""What ``--consistency`` takes, strongest first."""
+"""The levels that ``--consistency`` accepts, strongest first."""
 
 if TYPE_CHECKING:
     MODELS: tuple[str, ...]
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name):
-        """Give ``MODELS``, the names of all models, and ``INITIALS``, of those with an initial value."""
+        """Compute ``MODELS`` (all model names) and ``INITIALS`` (those that take an initial value) on demand."""
         if name in ("MODELS", "INITIALS"):
             return model_names(with_initial=name == "INITIALS")
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
@@ -38,14 +38,17 @@ else:
 def checkers_for(
     history: History, model: str, consistency: str = STRICT, initial: JSON = None
 ) -> tuple[Checker, ...]:
-    """Return the checkers that a model means, the cheapest first.
+    """Return the checkers for a model, cheapest first.
 
-    initial: what registers and counters hold before the history begins, as in ``judge``.
+    The consistency level describes transactions, so single-object models such as register and mutex ignore it
+    and are always checked for linearizability. For queue, counter and set, a level below strict
+    serializability checks only their invariants.
 
-    The models of one object (register, …, mutex) are judged by linearizability whatever the consistency,
-    which is about transactions; for queue, counter and set a weaker one asks only for their invariants.
-    Raises ConfigError for a name that is none of MODELS and CONSISTENCIES, and for an initial value that the
-    model does not have.
+    Args:
+        initial: The value of registers and counters before the history begins, as in ``judge``.
+
+    Raises:
+        ConfigError: The model or the level is unknown, or the model does not accept this initial value.
     """
     if model not in MODEL_DEFINITIONS:
         raise ConfigError(
@@ -77,15 +80,24 @@ def judge(
     *,
     initial: JSON = None,
 ) -> tuple[Finding, ...]:
-    """Return the findings of a model's checkers on a history, those of the cheapest first.
+    """Run a model's checkers on a history, cheapest first, and return their findings.
 
-    model: one of MODELS. consistency: one of CONSISTENCIES. deadline: monotonic ns, for all of them
-    together; None gives them DEFAULT_TIMEOUT_S. Each checker has an equal share of what is left, so that none
-    uses up the time of another. initial: what registers and counters hold before the history begins, None for
-    nil, "" or 0. A checker that crashes or runs out of time or memory gives ``unknown``. A history in which
-    nothing was acknowledged passes nothing: it is ``invalid``, as is one without client ops. An op that
-    the model does not know gives ``unknown``. Raises ConfigError for an unknown name,
-    HistoryError for values that the model cannot take.
+    A checker that crashes or runs out of time or memory reports ``unknown``. So does every checker if the
+    history has an operation that the model does not support. A history without client operations is
+    ``invalid``, and if no operation was acknowledged, every ``pass`` becomes ``invalid``.
+
+    Args:
+        model: One of ``MODELS``.
+        consistency: One of ``CONSISTENCIES``.
+        deadline: The deadline for all checkers together, in monotonic nanoseconds. None means
+            ``DEFAULT_TIMEOUT_S`` from now. Each checker gets an equal share of the remaining time, so that
+            one cannot starve the others.
+        initial: The value of registers and counters before the history begins. None selects the model's
+            default: nil, "" or 0.
+
+    Raises:
+        ConfigError: The model or the level is unknown.
+        HistoryError: The history has values that the model does not accept.
     """
     deadline = deadline_ns(DEFAULT_TIMEOUT_S) if deadline is None else deadline
     checkers = checkers_for(history, model, consistency, initial)

@@ -1,4 +1,4 @@
-"""The models that ``outlast check --model`` takes. A plugin lists each ``ModelDefinition`` under ``models``."""
+"""The models that ``outlast check --model`` accepts. A plugin lists each ``ModelDefinition`` under ``models``."""
 
 from __future__ import annotations
 
@@ -35,12 +35,15 @@ class ModelDefinition:
 
     Attributes:
         name: Its name in the plugin's ``models``.
-        functions: Those that it knows. A history with any other is ``unknown``.
-        make: Returns its checkers, the cheapest first, for a consistency level and an initial value or None.
-        has_initial: Whether it takes an initial value.
-        initial_count: What the initial value counts, if that must be an integer.
-        micro_ops: Whether a list of micro-operations is a transaction whatever its function is called, as in Elle.
-        rank: Its place in listings, lowest first.
+        functions: The function names that it supports. A history that uses any other gets the verdict
+            ``unknown``.
+        make: Takes a consistency level and an initial value or None, and returns the checkers, cheapest
+            first.
+        has_initial: Whether it accepts an initial value.
+        initial_count: If the initial value must be an integer, a description of it for error messages.
+        micro_ops: Whether any list of micro-operations is a transaction, whatever its function name, as in
+            Elle.
+        rank: The sort order in listings, lowest first.
     """
 
     name: str
@@ -57,7 +60,11 @@ MODEL_DEFINITIONS: Final[Registry[ModelDefinition]] = Registry("models", ModelDe
 
 
 def model_for(name: str, ops: Ops) -> ModelDefinition:
-    """Return the model that a name means for these operations. Jepsen calls its test of Kafka a queue too."""
+    """Return the model with this name.
+
+    Jepsen also calls its Kafka test a queue, so ``queue`` selects ``kafka`` if the operations use Kafka's
+    functions.
+    """
     return MODEL_DEFINITIONS["kafka" if name == "queue" and KAFKA_FUNCTIONS & set(ops.f_names) else name]
 
 
@@ -68,7 +75,7 @@ def model_names(*, with_initial: bool = False) -> tuple[str, ...]:
 
 
 def _one_object(name: str, *, has_initial: bool = False, initial_count: str = "") -> ModelDefinition:
-    """Return a model that is judged by linearizability whatever the consistency, which is about transactions."""
+    """Define a single-object model, which is checked for linearizability at every consistency level."""
     return ModelDefinition(
         name,
         LINEARIZABLE_MODELS[name].functions,

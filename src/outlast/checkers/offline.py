@@ -1,7 +1,9 @@
-"""One call that judges a history: ``outlast.check(…)``, which ``outlast check`` makes too.
+"""Implements ``outlast.check()``, which reads and checks a history. The ``outlast check`` command calls it too.
 
-checked = outlast.check("history.edn", model="register")
-assert checked.verdict == "pass", checked.checks[0].summary
+Example::
+
+    checked = outlast.check("history.edn", model="register")
+    assert checked.verdict == "pass", checked.checks[0].summary
 """
 
 from __future__ import annotations
@@ -76,7 +78,7 @@ def check(
             f"unknown format {format}", key="format", hint=f"choose one of: {', '.join(format_names())}"
         )
     if model is not None:
-        _check_names(model, consistency, initial)  # before a long file is read
+        _check_names(model, consistency, initial)  # Fail before reading a large file.
     text = path_or_text if isinstance(path_or_text, str) and _is_text(path_or_text) else None
     guessed = format is None
     deadline = deadline_ns(deadline_s)
@@ -119,5 +121,5 @@ def _is_text(given: str) -> bool:
         return True
     try:
         return not Path(given).exists() and guess_of(given.encode()) is not None
-    except (OSError, ValueError):  # longer than a name can be, or with a NUL
+    except (OSError, ValueError):  # The string is too long for a file name, or contains a NUL.
         return guess_of(given.encode()) is not None

@@ -1,8 +1,8 @@
-"""How much of a missed limit an overloaded machine can account for.
+"""Estimates how much of a limit violation an overloaded machine can explain.
 
-Overload slows down work and leaves timers alone. If programs waited for a core in a share p of the time, work takes at
-most 1 / (1 - p) times as long. A limit is missed by overload only if the work within it, slowed down so much, and the
-measured stalls of Outlast's own loop add up to the margin.
+Overload slows down work but does not affect timers. If processes waited for a CPU during a fraction p of the
+time, work takes at most 1 / (1 - p) times as long. Overload explains a violation only if this extra time,
+plus the measured stalls of Outlast's own event loop, covers the amount by which the limit was missed.
 """
 
 from __future__ import annotations
@@ -19,26 +19,36 @@ from outlast.history.lateness import Lateness
 from outlast.units import NS_PER_S
 
 SLOWDOWN_MAX: Final = 16.0
-"""For programs that compute all the time. The share saturates, so beyond this it measures nothing."""
+"""The largest slowdown assumed for CPU-bound processes. CPU pressure saturates, so it cannot measure more."""
 WAKING_SLOWDOWN_MAX: Final = 6.0
-"""For programs that mostly sleep, such as a manager's loop: the scheduler runs them first."""
+"""The largest slowdown assumed for processes that mostly sleep, such as a cluster manager's loop.
+
+It is lower than ``SLOWDOWN_MAX`` because the scheduler favours such processes.
+"""
 FAILOVER_WORK_S: Final = 2.0
-"""The work in a failover on a quiet machine: election, promotion, reconnecting. The rest of an outage is timers."""
+"""The time that election, promotion and reconnection take on an idle machine. The rest of an outage is timeouts."""
 RECOVERY_WORK_S: Final = 10.0
-"""The work in bringing a node back on a quiet machine: start, rewind, replay."""
+"""The time that starting a node, rewinding it and replaying its WAL take on an idle machine."""
 WORK_S_MIN: Final = 0.25
-"""Even a limit of zero leaves some work that can be slowed down."""
+"""The minimum amount of work that is assumed, because even a limit of zero involves work that can be slowed down.
+"""
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
 _SHORTEST_TIMEOUT_SHARE: Final = 0.25
-"""Of the outage that a manager's timeouts allow: about the shortest silence that can cost a primary its role."""
+"""The shortest interruption that can cause a failover, as an approximate fraction of the downtime that the
+cluster manager's timeouts allow.
+"""
 _NOT_WEIGHED: Final = "no measured delay accounts for it"
 
 
 @dataclass(frozen=True, slots=True)
 class Overload:
-    """The delays that were measured from since_ns to until_ns. starved: a fault took the cores, on purpose."""
+    """The delays that were measured from ``since_ns`` to ``until_ns``.
+
+    Attributes:
+        starved: Whether a fault was consuming the CPUs on purpose. CPU pressure is then ignored.
+    """
 
     lateness: Lateness
     since_ns: int
@@ -46,7 +56,12 @@ class Overload:
     starved: bool = False
 
     def slowdown(self, span_s: float | None = None) -> float:
-        """Return how many times as long work took: in the worst span_s seconds, or over the whole time. O(samples)."""
+        """Return the factor by which work was slowed down. O(samples).
+
+        Args:
+            span_s: If given, use the worst window of this length instead of the average over the entire
+                period.
+        """
         spans = [(self.since_ns, self.until_ns)]
         if span_s is not None:
             span_ns = int(span_s * NS_PER_S)
@@ -58,7 +73,10 @@ class Overload:
         return 1 / max(running, 1 / SLOWDOWN_MAX)
 
     def stalled_s(self) -> float:
-        """Return for how long Outlast's own loop stood still: the whole machine may have."""
+        """Return the total time for which Outlast's event loop stalled.
+
+        The entire machine may have stalled with it.
+        """
         return sum(
             lag_s
             for at_ns, lag_s in self.lateness.lags
@@ -66,7 +84,13 @@ class Overload:
         )
 
     def delay_s(self, work_s: float, took_s: float, slowdown_max: float) -> float:
-        """Return by how much overload can have prolonged something that took took_s and holds work_s of work."""
+        """Return the longest delay that overload can have added to an activity.
+
+        Args:
+            work_s: How much of the activity is work, as opposed to timeouts, on an idle machine.
+            took_s: How long the activity took.
+            slowdown_max: The largest slowdown factor to assume.
+        """
         slowdown = min(self.slowdown(took_s), slowdown_max)
         return max(work_s, WORK_S_MIN) * (slowdown - 1) + self.stalled_s()
 
@@ -78,14 +102,15 @@ def unexplained(
     unsent: float = 0.0,
     model_s: float | None = None,
 ) -> str:
-    """Return why overload does not explain a failed finding; "" only if the measured delays account for it.
+    """Return why overload does not explain a failed finding, or "" if the measured delays do explain it.
 
     Args:
-        finding: One that failed.
-        overload: The delays in its time.
-        history: The run. Without it, only times, throughput and Outlast's own waits can be weighed.
-        unsent: The share of operations that overload kept from being sent.
-        model_s: The outage that the manager's timeouts allow. Without it, promotions cannot be weighed.
+        finding: A finding with the verdict ``fail``.
+        overload: The delays during the period that the finding covers.
+        history: The run's history. Without it, only durations, throughput and Outlast's own waits can be
+            explained.
+        unsent: The fraction of operations that were not sent because of overload.
+        model_s: The downtime that the manager's timeouts allow. Without it, promotions cannot be explained.
     """
     check, margin = definition_of(finding.name), finding.margin
     if finding.evidence and finding.evidence[0].details.get("ended") is False:
@@ -124,7 +149,10 @@ def unexplained(
 
 
 def _promotions(finding: Finding, overload: Overload, history: History, model_s: float) -> str:
-    """Weigh a missing or an unwanted promotion: the delay must carry a fault's length across the manager's timeouts."""
+    """Return why overload does not explain a missing or unwanted promotion, or "".
+
+    The delay must be long enough to move a fault's duration to the other side of the manager's timeouts.
+    """
     delay_s = overload.delay_s(FAILOVER_WORK_S, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX)
     shortest_s = model_s * _SHORTEST_TIMEOUT_SHARE
     lengths_s = [
@@ -150,9 +178,11 @@ def _promotions(finding: Finding, overload: Overload, history: History, model_s:
 
 
 def _waited_enough(finding: Finding, overload: Overload) -> str:
-    """Weigh the slowdown against the factor by which Outlast had already extended its timeouts.
+    """Return why overload does not explain a wait that timed out, or "".
 
-    A count that fell short, without evidence of a step that failed, means that the time ran out before the last steps.
+    The slowdown must exceed the factor by which Outlast had already extended its timeouts. If a count fell
+    short and there is no evidence of a failed step, the time ran out before the last steps, so the slowdown
+    is compared with the shortfall instead.
     """
     slowdown = overload.slowdown(FAILOVER_WORK_S) + overload.stalled_s() / FAILOVER_WORK_S
     if (
@@ -169,7 +199,11 @@ def _waited_enough(finding: Finding, overload: Overload) -> str:
 def _too_many_failed(
     finding: Finding, missed: float, overload: Overload, history: History, unsent: float
 ) -> str:
-    """Weigh failed ops against those that went unsent, and those that fall into one prolonged outage per fault."""
+    """Return why overload does not explain the number of failed operations, or "".
+
+    Overload explains the operations that were not sent, and those that fall into the time by which it can
+    have prolonged the outages.
+    """
     load_s = (history.end_ns - history.start_ns) / NS_PER_S
     if load_s <= 0 or not len(history.ops):
         return _NOT_WEIGHED
@@ -188,7 +222,10 @@ def _too_many_failed(
 
 
 def _never_back(overload: Overload, history: History) -> str:
-    """Weigh the wait since the last fault ended against the time that a recovery takes on a machine so slow."""
+    """Return why overload does not explain a node's failure to recover, or "".
+
+    The time since the last fault ended is compared with the time that recovery needs on a machine this slow.
+    """
     waiting = Overload(
         overload.lateness, last_healing_ns(history.faults) or history.end_ns, overload.until_ns
     )

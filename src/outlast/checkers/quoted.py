@@ -1,4 +1,4 @@
-"""A finding with the reasons that the cluster itself gave: what its managers, monitors and servers said."""
+"""Adds excerpts from the logs of the cluster's managers, monitors and servers to a finding."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ QUOTES_MAX: Final = 6
 
 
 def quoted(finding: Finding, history: History) -> Finding:
-    """Return a finding on an outage that does not pass with what was said from the first fault on; others as they are.
+    """Add log excerpts to an ``outage`` finding that did not pass. Other findings are returned unchanged.
 
-    The first lines are quoted, in time order. Reports use ``checkers.causes`` instead. O(what was said).
+    The excerpts are the first ``QUOTES_MAX`` since the first fault began, in time order. Reports use
+    ``checkers.causes`` instead. The cost is that of sorting the excerpts.
     """
     if finding.name != "outage" or finding.verdict is Verdict.PASS:
         return finding

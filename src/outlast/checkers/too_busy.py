@@ -1,8 +1,8 @@
-"""Was this machine too busy to judge by time? A verdict that our own slowness may have made is none.
+"""Detects an overloaded machine. Timing verdicts are unreliable on such a machine, so they become ``invalid``.
 
-It is never an excuse for what no slowness can do: a lost write, two writers, tables that differ. Nor does it excuse
-a limit that was missed by more than the measured delays account for, or a failure that cannot be weighed against them
-(``overload_delay``).
+Overload never explains data loss, split brain or replicas that differ, because delays cannot cause them. A
+failure also stands if the limit was missed by more than the measured delays explain, or if it cannot be
+compared with them. ``overload_delay`` makes that comparison.
 """
 
 from __future__ import annotations
@@ -24,34 +24,42 @@ from outlast.history.op import NEVER, UNSENT, Mask, Ops, Outcome
 from outlast.units import NS_PER_S
 
 WANTED_SHARE_MAX: Final = 0.5
-"""Of the time, in which some program waited for a core: beyond it every other step of a server came late."""
+"""The limit on CPU pressure, which is the fraction of time in which some process waited for a CPU.
+
+Above it, every other step that a server takes is delayed.
+"""
 STOLEN_SHARE_MAX: Final = 0.1
 LAG_S_MAX: Final = 1.0
 FAULT_LATE_S_MAX: Final = 2.0
 UNSENT_SHARE_MAX: Final = 0.25
-"""Of the ops, that no client was free to send while others were answered and no fault was under way: the load was not
-the one asked for."""
+"""The limit on the fraction of operations that were not sent because every client was busy.
+
+Only operations that were due while the database was responding and no fault was active count. Above the
+limit, the cluster did not receive the load that the drill specifies.
+"""
 PAD_NS: Final = NS_PER_S
 ANSWERED_NS: Final = NS_PER_S // 4
 HUNG_NS: Final = 2 * NS_PER_S
-"""An op that takes longer while others are answered waits for the database, not for a core."""
+"""An operation that takes longer than this while others succeed is waiting for the database, not for a CPU."""
 TOO_BUSY: Final = "this machine was too busy"
 
 _STARVING: Final = "cpu_starve"
-"""The fault that takes processor time on purpose: what it makes others wait is the experiment."""
+"""The fault that consumes CPU time on purpose. The CPU pressure that it causes is part of the experiment."""
 
 
 def is_by_time(name: str) -> bool:
-    """Whether the finding of this name judges times, throughput or refused ops."""
+    """Return whether findings with this name depend on timing, as durations, throughput and error counts do."""
     return definition_of(name).slowed is not Slowed.NEVER
 
 
 def too_busy(
     lateness: Lateness | None, faults: tuple[FaultRecord, ...], start_ns: int, end_ns: int, margin_ns: int = 0
 ) -> str:
-    """Return why this machine was too busy from start_ns to end_ns to judge by time; "" when it was not.
+    """Return why the machine was too overloaded for timing verdicts from ``start_ns`` to ``end_ns``, or "".
 
-    margin_ns: at either end, in which waiting for a core does not count, if any time is left in between.
+    Args:
+        margin_ns: CPU pressure is ignored for this long at each end of the period, unless that leaves no time
+            in between.
     """
     if lateness is None:
         return ""
@@ -79,9 +87,10 @@ def _is_starved(faults: tuple[FaultRecord, ...], start_ns: int, end_ns: int) -> 
 def outage_grace_s(
     lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, until_ns: int
 ) -> float:
-    """Return how much longer than its limit to watch an outage that lasts from since_ns to until_ns.
+    """Return how long beyond its limit to wait for the end of an outage that spans ``since_ns`` to ``until_ns``.
 
-    An outage that never ends is never excused, so one that overload prolongs must get the time to end.
+    An outage that never ends is never attributed to overload, so one that overload prolongs must get the time
+    to end.
     """
     if not too_busy(lateness, faults, since_ns - PAD_NS, until_ns, 2 * PAD_NS):
         return 0.0
@@ -96,11 +105,15 @@ def excused(
     history: History | None = None,
     model_s: float | None = None,
 ) -> Finding:
-    """Return ``invalid`` for a finding on time that does not pass, if overload can have caused that; else the finding.
+    """Turn a failed or unknown finding into ``invalid`` if overload can have caused it.
 
-    start_ns: of the load, from which a finding that names a time counts; any other is on the whole time watched.
-    history: of the run, to weigh failed ops and the wait for recovery.
-    model_s: the outage that the manager's timeouts allow, to weigh promotions.
+    Overload is measured over the period that the finding's first evidence names, or else over all samples.
+
+    Args:
+        start_ns: When the workload started. The times in the evidence are relative to it.
+        history: The run's history, which is needed to explain failed operations, promotions and a slow
+            recovery.
+        model_s: The downtime that the manager's timeouts allow, which is needed to explain promotions.
     """
     if lateness is None or not lateness.samples or finding.verdict not in (Verdict.FAIL, Verdict.UNKNOWN):
         return finding
@@ -116,8 +129,8 @@ def excused(
     if isinstance(from_s, float) and isinstance(until_s, float):
         since_ns = start_ns + int(from_s * NS_PER_S) - PAD_NS
         until_ns = start_ns + int(until_s * NS_PER_S) + PAD_NS
-    # A load at full speed keeps the cores busy up to an outage and after it, but not during it: samples that reach
-    # across its edges would excuse every short one.
+    # An unthrottled workload keeps the CPUs busy before and after an outage, but not during it. Without the
+    # margin, the samples that overlap its edges would attribute every short outage to overload.
     margin_ns = 2 * PAD_NS if finding.name == "outage" else 0
     reason = too_busy(lateness, faults, since_ns, until_ns, margin_ns)
     if not reason:
@@ -133,10 +146,11 @@ def excused(
 
 
 def unsent_share(history: History) -> float:
-    """Return the share of ops that no client was free to send although the database was serving.
+    """Return the fraction of operations that were not sent, for lack of a free client, while the database was up.
 
-    Only ops count that were due in the load, outside faults, while ops of the same function were acknowledged and no
-    client hung: otherwise the clients wait for the database. O(n log n).
+    An operation counts only if it was due after the workload started and while no fault was active, other
+    operations of the same function were being acknowledged, and no client was hung. At other times, the
+    clients may be waiting for the database instead of a CPU. O(n log n).
     """
     ops = history.ops
     due = outside(ops.invoke_ns, fault_windows(history)) & (ops.invoke_ns >= history.start_ns)
@@ -147,7 +161,7 @@ def unsent_share(history: History) -> float:
 
 
 def _while_answered(ops: Ops) -> Mask:
-    """Return the mask of ops that were due at about the time of an ack of the same function."""
+    """Return the mask of operations that were due within ``ANSWERED_NS`` of an ack for the same function."""
     answered = np.zeros(len(ops), dtype=np.bool_)
     for name in ops.f_names:
         same = ops.f_is(name)
@@ -159,7 +173,9 @@ def _while_answered(ops: Ops) -> Mask:
 
 
 def _while_hung(ops: Ops) -> Mask:
-    """Return the mask of ops that were due while an op was open that took longer than HUNG_NS."""
+    """Return the mask of operations that were due while an operation that took longer than ``HUNG_NS`` was in
+    flight.
+    """
     hung = ops.complete_ns - HUNG_NS > ops.invoke_ns
     hung &= ~ops.error_is(UNSENT)
     begun = np.searchsorted(np.sort(ops.invoke_ns[hung]), ops.invoke_ns)
@@ -169,7 +185,11 @@ def _while_hung(ops: Ops) -> Mask:
 def figures(
     lateness: Lateness, faults: tuple[FaultRecord, ...] = (), unsent: float | None = None
 ) -> dict[str, JSON] | None:
-    """Return how late the tool was, as reports show it; None where nothing was noted. unsent: see ``unsent_share``."""
+    """Return the overload figures for reports, or None if no samples were recorded.
+
+    Args:
+        unsent: The result of ``unsent_share``.
+    """
     if not lateness.samples:
         return None
     since_ns, until_ns = lateness.samples[0][0], lateness.samples[-1][0]
@@ -187,13 +207,16 @@ def figures(
 
 @dataclass(frozen=True, slots=True)
 class AsPlanned:
-    """``invalid`` when this machine kept the experiment from being the one that was planned: ops that nobody was free
-    to send, a fault that came late."""
+    """Checks that the machine kept up with the plan.
+
+    The verdict is ``invalid`` if a fault was injected too late, or if the machine was overloaded and too many
+    operations were not sent because every client was busy.
+    """
 
     name: ClassVar[str] = "as_planned"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge what the run noted of itself; a pass where it noted nothing. O(ops)."""
+        """Check the delays that the run recorded. The check passes if none were recorded. O(ops)."""
         lateness = history.lateness
         if lateness is None or not lateness.samples:
             return Finding(self.name, Verdict.PASS, "Outlast's own delays were not recorded")

@@ -1,4 +1,7 @@
-"""Whether a model can judge a history at all: it knows every op, and the reader has dropped none that matters."""
+"""Decides whether a model can check a history at all.
+
+The model must support every operation, and the history's reader must not have dropped any that matter.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,9 @@ _MICRO_OPS: Final = re.compile(r'\[\s*\[\s*":?(?:r|w|read|write|append)"')
 
 
 def unjudgeable(ops: Ops, model: str) -> tuple[Verdict, str] | None:
-    """Return the verdict and its reason if the model cannot judge these ops, else None. O(n).
+    """Return a verdict and a reason if the model cannot check these operations, or else None. O(n).
 
-    An op that was not understood may have done anything, so neither ``pass`` nor ``fail`` would be proved.
+    An unsupported operation may have had any effect, so neither ``pass`` nor ``fail`` could be proved.
     """
     definition = model_for(model, ops)
     known, dropped = definition.functions, dropped_from(ops)
@@ -45,7 +48,7 @@ def _advice(dropped: Dropped) -> str:
 
 
 def _first_unknown(ops: Ops, model: ModelDefinition) -> int | None:
-    """Return the first op that may have happened and that the model does not know."""
+    """Return the index of the first operation that may have taken effect and that the model does not support."""
     strange = ~any_of(ops, tuple(model.functions)) & ~ops.outcome_is(Outcome.FAIL)
     texts = ops.payload if model.micro_ops else None
     indices: list[int] = np.flatnonzero(strange).tolist()

@@ -1,4 +1,4 @@
-"""Values of ops, decoded: what most small checkers begin with."""
+"""Helpers that select operations and decode their values, shared by the simpler checkers."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from outlast.units import format_lsn
 
 
 def value_of(ops: Ops, index: int) -> Any:
-    """Return the value of op number index: its payload where it has one, else its integer, else None.
+    """Return an operation's value: its decoded payload if it has one, or else its integer value or None.
 
-    Raises HistoryError when the payload is no JSON.
+    Raises:
+        HistoryError: The payload is not valid JSON.
     """
     text = None if ops.payload is None else ops.payload[index]
     if text is None:
@@ -30,13 +31,13 @@ def value_of(ops: Ops, index: int) -> Any:
 
 
 def acked(ops: Ops, *functions: str) -> I64:
-    """Return the numbers of acknowledged ops that call one of these functions, by completion. O(n log n)."""
+    """Return the indices of the acknowledged calls of these functions, in order of completion. O(n log n)."""
     chosen = np.flatnonzero(ops.outcome_is(Outcome.OK) & any_of(ops, functions))
     return chosen[np.argsort(ops.complete_pos[chosen], kind="stable")]
 
 
 def attempted(ops: Ops, *functions: str) -> I64:
-    """Return the numbers of ops that call one of these functions and did not certainly fail. O(n)."""
+    """Return the indices of the calls of these functions that did not definitely fail. O(n)."""
     return np.flatnonzero(~ops.outcome_is(Outcome.FAIL) & any_of(ops, functions))
 
 
@@ -46,7 +47,7 @@ def any_of(ops: Ops, functions: tuple[str, ...]) -> Any:
 
 
 def list_of(ops: Ops, index: int) -> list[Any]:
-    """Return the list that op number index read. Raises HistoryError when it is none."""
+    """Return the list that an operation read, or [] if it has no value. Raise HistoryError for any other value."""
     value = value_of(ops, index)
     if value is None:
         return []
@@ -56,7 +57,7 @@ def list_of(ops: Ops, index: int) -> list[Any]:
 
 
 def each_key(ops: Ops, indices: I64) -> Iterator[tuple[int, I64]]:
-    """Yield (key, its ops' numbers in the given order). O(n log n)."""
+    """Group operation indices by key, and yield (key, indices). Each group keeps the given order. O(n log n)."""
     order = indices[np.argsort(ops.key[indices], kind="stable")]
     for part in np.split(order, np.flatnonzero(np.diff(ops.key[order])) + 1):
         if len(part):
@@ -64,14 +65,14 @@ def each_key(ops: Ops, indices: I64) -> Iterator[tuple[int, I64]]:
 
 
 def place_of(ops: Ops, index: int) -> str:
-    """Return where op number index was served: ``pg-node-1, timeline 2, LSN 0/3000148``; "" when unknown."""
+    """Return where an operation was served, such as ``pg-node-1, timeline 2, LSN 0/3000148``, or "" if unknown."""
     node, timeline, lsn = ops.node_name(index), int(ops.timeline[index]), int(ops.lsn[index])
     parts = [node or "", f"timeline {timeline}" if timeline else "", f"LSN {format_lsn(lsn)}" if lsn else ""]
     return ", ".join(part for part in parts if part)
 
 
 def nothing_to_judge(name: str, ops: Ops) -> Finding | None:
-    """Return the finding for a history without client ops: a pass that says so, as Knossos has it."""
+    """Return a passing finding if there are no client operations, as Knossos does. Otherwise return None."""
     if len(ops):
         return None
     return Finding(name, Verdict.PASS, "no client operations to check")
