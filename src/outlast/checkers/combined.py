@@ -50,10 +50,7 @@ class Combined:
 
 
 def innermost(checker: Checker) -> Iterator[Checker]:
-    """Unwrap ``Combined`` and ``OnRequests``, and yield the checkers inside.
-
-    Any other checker is yielded as it is.
-    """
+    """Unwrap ``Combined`` and ``OnRequests``, and yield the checkers inside. Any other checker is yielded as it is."""
     if isinstance(checker, Combined):
         for part in checker.parts.values():
             yield from innermost(part)

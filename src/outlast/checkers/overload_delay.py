@@ -30,8 +30,7 @@ FAILOVER_WORK_S: Final = 2.0
 RECOVERY_WORK_S: Final = 10.0
 """The time that starting a node, rewinding it and replaying its WAL take on an idle machine."""
 WORK_S_MIN: Final = 0.25
-"""The minimum amount of work that is assumed, because even a limit of zero involves work that can be slowed down.
-"""
+"""The minimum amount of work that is assumed, because even a limit of zero involves work that can be slowed down."""
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
@@ -73,10 +72,7 @@ class Overload:
         return 1 / max(running, 1 / SLOWDOWN_MAX)
 
     def stalled_s(self) -> float:
-        """Return the total time for which Outlast's event loop stalled.
-
-        The entire machine may have stalled with it.
-        """
+        """Return the total time for which Outlast's event loop stalled. The entire machine may have stalled with it."""
         return sum(
             lag_s
             for at_ns, lag_s in self.lateness.lags

@@ -1,1 +1,1 @@
-"""Checks of a user's program, from its commits on the servers and from what it reported itself."""
+"""Checks of a user's program, based on its commits on the servers and on the operations that it reported."""

@@ -24,12 +24,16 @@ from outlast.units import NS_PER_S
 
 RECOVERY: Final = "program_recovery"
 RECOVERED_AFTER: Final = "recovered_after_cluster_s"
-"""In the details of the evidence: the recovery in words, and its delay (None if it never came)."""
+"""``RECOVERY`` and ``RECOVERED_AFTER`` are keys in the evidence details.
+
+The first describes the program's recovery. The second is how many seconds after the cluster it recovered, or
+None if it never did.
+"""
 
 _IDLE_NS: Final = 3 * NS_PER_S
-"""A program that has done nothing for this long, and for three of its usual pauses, is not working."""
+"""A program is considered idle once it has done nothing for this long and for three of its usual pauses."""
 _PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
-"""A longer pause between the connection probe's commits is downtime of the cluster."""
+"""A longer interval than this between the connection probe's commits means that the cluster was down."""
 _SAME_TIME_S: Final = 1.0
 _STEADY_COMMITS: Final = 4
 _STEADY_NS: Final = 10 * NS_PER_S
@@ -62,7 +66,7 @@ class ProgramOutage(Outage):
         history = _while_running(history, work_ns)
         gaps = [self._gap(history, self.workload, reported)] if reported.any() else []
         tables: list[str] = []
-        # The commits of a program that mostly reads say little about its downtime.
+        # If a program mostly reads, its commits are a poor measure of its downtime.
         if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
             overall = self._gap(history, function, durable_acks_of(history, function))
             stalled = dict(self._stalled_tables(history, record, overall))
@@ -72,7 +76,7 @@ class ProgramOutage(Outage):
             tables = list(stalled)
         verdict = worst(one.finding.verdict for one in gaps)
         gap = max(gaps, key=lambda one: (one.finding.verdict is verdict, one.end_ns - one.start_ns))
-        # Each fault can account for two long pauses. A further one is the program's own, as between bursts.
+        # Each fault can explain two long pauses. Any other is the program's own, for example between bursts.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
         pause_s = max(_pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults)) / NS_PER_S
         is_own_pause = gap.ended and pause_s > max(_SAME_TIME_S, 0.9 * (gap.end_ns - gap.start_ns) / NS_PER_S)
@@ -84,9 +88,9 @@ class ProgramOutage(Outage):
         return finding
 
     def _gap(self, history: History, function: str, served: Mask) -> _Gap:
-        """Return the longest gap between some operations. The others of this function are left out."""
+        """Return the longest gap between the ``served`` operations, ignoring the function's other acks."""
         ops = history.ops
-        if not served.any():  # none survived: the first stands for the start
+        if not served.any():  # No commit survived, so keep only the first ack to mark where the gap starts.
             served = np.arange(len(ops)) == np.argmax(acks_of(history, function))
         only = replace(ops, value=np.where(served | ~ops.outcome_is(Outcome.OK), ops.value, NONE))
         finding = Outage(function, self.limit, lasting=False)._of_workload(replace(history, ops=only))
@@ -118,7 +122,7 @@ class ProgramOutage(Outage):
                     yield table, gap
 
     def _described(self, history: History, record: ProgramRecord, gap: _Gap, tables: list[str]) -> Finding:
-        """Return a gap's finding with how the program's recovery compares with the cluster's."""
+        """Return a gap's finding, extended with how the program's recovery compares with the cluster's."""
         finding, back_ns = gap.finding, _cluster_back_ns(history, record, gap)
         if back_ns is None or not history.faults:
             return finding
@@ -163,7 +167,7 @@ class ProgramOutage(Outage):
 
 
 def _pause_ns(times_ns: I64) -> int:
-    """Return a program's usual pause: the 90th percentile, and at most the third longest."""
+    """Return a program's usual pause: the 90th percentile of its pauses, capped at the third longest."""
     pauses = np.sort(np.diff(times_ns))
     return int(pauses[min(len(pauses) * 9 // 10, max(0, len(pauses) - 3))]) if len(pauses) else 0
 
@@ -180,7 +184,7 @@ def _is_steady(history: History, times_ns: I64) -> bool:
 
 
 def _exit_ns(history: History) -> int | None:
-    """Return when a program of one process finished by itself, without an error."""
+    """Return when a single-process program exited successfully before the end of the run, or None."""
     ops = history.ops
     ends = np.flatnonzero(ops.f_is(ENDED))
     first = ends[np.argmin(ops.process[ends])] if len(ends) else None
@@ -190,7 +194,7 @@ def _exit_ns(history: History) -> int | None:
 
 
 def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
-    """Return why the faults did not meet a working program, or ""."""
+    """Return why the program was not running and busy when the faults were injected, or ""."""
     if not history.faults:
         return ""
     if not record.has_connected:
@@ -215,7 +219,7 @@ def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
 
 
 def _while_running(history: History, work_ns: I64) -> History:
-    """Return the history up to the program's last work, if it had recovered and then finished by itself."""
+    """End the history at the program's last operation, if it recovered and then exited by itself."""
     exit_ns, last_ns = _exit_ns(history), int(work_ns[-1])
     if not history.faults:
         return replace(
@@ -233,7 +237,7 @@ def _while_running(history: History, work_ns: I64) -> History:
 
 
 def _cluster_back_ns(history: History, record: ProgramRecord, gap: _Gap) -> int | None:
-    """Return when the cluster's own downtime within a gap ended, or None if it did not."""
+    """Return when the cluster's own downtime within a gap ended, or None if it is not known to have ended."""
     times = record.writable_ns or [one.end_ns for one in history.connections if one.outcome == "committed"]
     if not times or (times[-1] < gap.end_ns - _IDLE_NS):
         return None

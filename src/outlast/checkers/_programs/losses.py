@@ -1,4 +1,4 @@
-"""What became of a program's data: lost commits, a second primary, and the drill's own SQL checks."""
+"""Checks a program's data for lost commits and split brain, and evaluates the drill's own SQL checks."""
 
 from __future__ import annotations
 
@@ -30,7 +30,11 @@ _SKIPS_STANDBY: Final = Cause(
 
 @dataclass(frozen=True, slots=True)
 class CommitCounts:
-    """A program's commits. tables: how many of the lost ones wrote to each table, the greatest first."""
+    """The numbers of a program's commits, by outcome.
+
+    Attributes:
+        tables: The number of lost commits that wrote to each table, largest first.
+    """
 
     committed: int
     lost: int
@@ -39,7 +43,6 @@ class CommitCounts:
 
     @classmethod
     def of(cls, history: History, record: ProgramRecord) -> CommitCounts:
-        """Count them."""
         ops, function = history.ops, commit_function(record.workload)
         acked = acks_of(history, function)
         lost = acked & ~durable_acks_of(history, function)
@@ -51,24 +54,28 @@ class CommitCounts:
 
 
 def listed(names: Sequence[str], count: int | None = None) -> str:
-    """Return the first names, and how many more there are."""
+    """Join the first few names for a message, followed by the number of the others.
+
+    Args:
+        count: The total number, if ``names`` is not the complete list.
+    """
     shown = names[:_TABLES_MAX]
     more = (len(names) if count is None else count) - len(shown)
     return joined([*shown, f"{more:,} more"] if more else shown)
 
 
 def with_headline(finding: Finding, headline: str) -> Finding:
-    """Return a finding with the sentence that a report leads with if this finding decides the verdict."""
+    """Add a headline to a finding. A report starts with the headline if this finding decides the verdict."""
     first, *rest = finding.evidence or [Evidence(finding.summary, ())]
     return replace(finding, evidence=(replace(first, details={**first.details, HEADLINE: headline}), *rest))
 
 
 @dataclass(frozen=True, slots=True)
 class ProgramLosses:
-    """Holds ``acked_lost`` to a limit. Its value is the lost commits, or the missing IDs if those are more.
+    """Checks ``acked_lost`` for a program. The value is the larger of the lost commits and the missing IDs.
 
-    Args:
-        required: Whether the limit is stated, and only this program can be held to it.
+    Attributes:
+        required: Whether the drill sets the limit and has no other workload that it could apply to.
         is_alone: Whether the drill has no other workload.
     """
 
@@ -80,7 +87,7 @@ class ProgramLosses:
     name: ClassVar[str] = "lost_writes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return UNKNOWN if the commits that are uncertain, or were not seen, could exceed the limit."""
+        """Count the losses. The verdict is ``unknown`` if uncertain or unobserved commits could exceed the limit."""
         record = record_of(history, self.workload)
         counts, ids = CommitCounts.of(history, record), record.ids or IdComparison()
         if not (counts.committed or counts.uncertain or ids.acked or record.gaps):
@@ -88,7 +95,7 @@ class ProgramLosses:
         if history.final is None:
             return no_final_read(self.name, self.limit)
         lost = max(counts.lost, ids.missing)
-        # The IDs say exactly what the program was told, which settles what the servers leave open.
+        # The reported IDs show exactly which commits were acknowledged, which resolves the uncertain ones.
         is_open = not ids.acked and (bool(record.gaps) or lost + counts.uncertain > self.limit)
         finding = Finding(
             self.name,
@@ -167,7 +174,7 @@ def _loss_evidence(history: History, record: ProgramRecord, deadline: int) -> It
 
 @dataclass(frozen=True, slots=True)
 class ProgramSplitBrain:
-    """Looks for two primaries among those on which the program committed."""
+    """Checks for split brain among the primaries on which the program committed."""
 
     workload: str
     limit: float = 0.0
@@ -196,7 +203,10 @@ class SqlChecks:
     name: ClassVar[str] = "sql_checks"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return UNKNOWN for a query that could not be evaluated."""
+        """Evaluate the recorded results.
+
+        The verdict is ``unknown`` if a query could not be run and none failed its check.
+        """
         results = list(self._results(record_of(history, self.workload)))
         if not results:
             return no_final_read(self.name)

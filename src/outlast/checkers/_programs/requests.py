@@ -1,4 +1,4 @@
-"""Chooses between a program's own reports and its commits."""
+"""Chooses whether a checker sees the operations that a program reported or its commits on the servers."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from outlast.history.history import History
 
 
 def record_of(history: History, workload: str) -> ProgramRecord:
-    """Return what is known about a program. Runs of earlier releases measured nothing on the servers."""
+    """Return a program's record. It is empty for runs from releases that measured nothing on the servers."""
     return next((one for one in history.programs if one.workload == workload), ProgramRecord(workload))
 
 
 @dataclass(frozen=True, slots=True)
 class OnProgram:
-    """Runs a checker of requests on the operations that a program reported, or else on its commits."""
+    """Runs a ``REQUESTS`` checker on the operations that a program reported, or else on its commits."""
 
     checker: Checker
     workload: str
@@ -29,7 +29,11 @@ class OnProgram:
         return self.checker.name
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the inner checker's finding. UNKNOWN if it counts failures, which the servers do not show."""
+        """Return the inner checker's finding.
+
+        The servers do not show failed operations, so a check that counts them is ``unknown`` unless the
+        program reported its operations.
+        """
         function = self.workload
         if not history.ops.f_is(function).any():
             if definition_of(self.name).slowed in (Slowed.SHARE, Slowed.ERRORS):

@@ -1,4 +1,4 @@
-"""Downtime as a new connection sees it. One session that survives can hide this from the workload."""
+"""Measures downtime for new connections. A single surviving session can hide such downtime from the workload."""
 
 from __future__ import annotations
 
@@ -15,14 +15,19 @@ from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 
 NEW_CONNECTIONS: Final = "new_connections"
-"""True in the details of the outage check's first evidence when the check's value is ``connect_outage_s``."""
+"""A key in the details of the outage check's first evidence. It is True if the value is ``connect_outage_s``."""
 
 SAME_OUTAGE_S: Final = 1.0
-"""The workload measures more precisely, so its figure stands unless the probe's is longer by this much."""
+"""By how much the probe's downtime must exceed the workload's to replace it. The workload's figure is more precise."""
 
 
 class ConnectGap(NamedTuple):
-    """A period in which no new connection committed. error: the most frequent one, or "" if none failed."""
+    """A period in which no new connection committed.
+
+    Attributes:
+        ended: False if no new connection committed again.
+        error: The most frequent error in the period, or "" if no attempt failed.
+    """
 
     start_ns: int
     end_ns: int
@@ -31,12 +36,11 @@ class ConnectGap(NamedTuple):
 
     @property
     def seconds(self) -> float:
-        """Its length."""
         return round((self.end_ns - self.start_ns) / NS_PER_S, 6)
 
 
 def unmeasured_reason(history: History) -> str:
-    """Return why the attempts of a run's probe prove nothing, or ""."""
+    """Return why the connection probe's attempts cannot be used to measure downtime, or ""."""
     attempts = history.connections
     if broken := [attempt for attempt in attempts if attempt.outcome == "probe-failed"]:
         return f"Outlast's connection probe failed: {broken[0].error}"
@@ -59,7 +63,10 @@ def longest_connect_gap(history: History) -> ConnectGap | None:
 
 
 def _counted_gaps(history: History) -> list[ConnectGap]:
-    """Return the gaps from the first fault to the workload's end, as for writes. There is always one."""
+    """Return the gaps between the first fault and the end of the workload, the same period as for writes.
+
+    The list starts with a gap of zero length, so it is never empty.
+    """
     begin_ns = max(history.start_ns, min((fault.started_ns for fault in history.faults), default=0))
     return [ConnectGap(begin_ns, begin_ns, True)] + [
         gap._replace(start_ns=max(gap.start_ns, begin_ns))
@@ -90,7 +97,7 @@ def _gaps(history: History) -> Iterator[ConnectGap]:
 
 
 def with_new_connections(writes: Finding, history: History, limit: float | None) -> Finding:
-    """Return the finding on the workload's downtime, or one on new connections if those fared worse."""
+    """Return the finding on the workload's downtime, or one on new connections if their downtime was worse."""
     if not history.connections or writes.verdict is Verdict.INVALID:
         return writes
     if reason := unmeasured_reason(history):

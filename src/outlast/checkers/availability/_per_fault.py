@@ -1,4 +1,4 @@
-"""A downtime limit for faults that follow each other closely: each one restarts the manager's timeouts."""
+"""Extends the downtime limit for faults in quick succession, because each one restarts the manager's timeouts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,14 @@ TAKES_DOWN: Final = frozenset(
 
 
 def judged_per_fault(judge: Callable[[History, float], Finding], history: History, limit: float) -> Finding:
-    """Return the finding on downtime, with a longer limit if the cluster never had the whole limit to recover in."""
+    """Return the downtime finding, with a longer limit if further faults interrupted the cluster's recovery.
+
+    The failure stands if the limit is also exceeded within one undisturbed period, between faults or after
+    the last.
+
+    Args:
+        judge: Checks a history's downtime against a limit in seconds.
+    """
     finding = judge(history, limit)
     if finding.verdict is not Verdict.FAIL:
         return finding
@@ -42,7 +49,10 @@ def judged_per_fault(judge: Callable[[History, float], Finding], history: Histor
 
 
 def _setbacks(history: History) -> list[tuple[int, int]]:
-    """Return when each fault removed a member, and until when several members were missing, in order."""
+    """Return (start, end) for each fault that removed a member, in order of start.
+
+    The end is the time until which several members were down. It equals the start if only one was.
+    """
     faults = [
         fault for fault in history.faults if fault.fault in TAKES_DOWN or fault.fault == "net_partition"
     ]

@@ -44,7 +44,7 @@ _OUTAGE_S: Final = LimitDefinition(
 
 
 def _outage(terms: Terms) -> Checker:
-    """Return the checker of the workload's writes, or of its reads if it only reads."""
+    """Return the downtime checker for the workload's writes, or for its reads if it is read-only."""
     per_fault = terms.drill.outage_per_fault
     if terms.traits.has_unique_writes:
         return outage.Outage(terms.workload, terms.outage_s(), per_fault=per_fault)
@@ -55,7 +55,7 @@ def _outage(terms: Terms) -> Checker:
 
 
 def _on_writes(terms: Terms, make: Callable[[str], Checker]) -> Checker:
-    if terms.traits.has_unique_writes:  # its evidence can name the rows
+    if terms.traits.has_unique_writes:  # The evidence can then identify the rows.
         return make(terms.workload)
     return terms.on_requests(make(requests.REQUESTS), "writes")
 

@@ -1,4 +1,4 @@
-"""How somebody's own load program ended."""
+"""Checks how the user's workload program exited."""
 
 from __future__ import annotations
 
@@ -20,14 +20,18 @@ ENDED: Final = "command-ended"
 
 @dataclass(frozen=True, slots=True)
 class CommandEnded:
-    """Passes when a program ended with 0, or was asked to end and did so. workload: whose operations it told of."""
+    """Passes if the program exited with status 0, or stopped when it was asked to.
+
+    Attributes:
+        workload: The function name of the operations that the program reported.
+    """
 
     workload: str = "command"
 
     name: ClassVar[str] = "command_ended"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return how many of its ends were bad as value. UNKNOWN when none was recorded. O(ops)."""
+        """Count the abnormal exits. The verdict is ``unknown`` if no exit was recorded. O(ops)."""
         ops = history.ops
         ends = np.flatnonzero(any_of(ops, (ENDED,)))
         if not len(ends):

@@ -1,4 +1,4 @@
-"""Errors that no fault explains: ops that were refused, lost or not sent while nothing was wrong."""
+"""Checks for operations that were refused, got no reply or were not sent while no fault was active."""
 
 from __future__ import annotations
 
@@ -17,16 +17,23 @@ from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
 
 CLIENT_GRACE_S: Final = 1.0
-"""A client that was refused during a fault tells of it when its pause is over, and then tries again."""
+"""How long after a fault is healed an error is still attributed to it.
+
+A client that was refused during the fault reports the error only after its pause, and then tries again.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ErrorsOutside:
-    """Counts the ops of some functions that were not acknowledged and touch no fault's window, once the load has begun:
-    what was due while clients still connected is nobody's error.
+    """Counts the unacknowledged operations that overlap no fault.
 
-    name: ``read_errors`` or ``write_errors``. functions: the ops' names. An op that was under way when a fault began
-    is the fault's. A window ends CLIENT_GRACE_S after the fault is healed.
+    Operations that were due before the workload started, while the clients were still connecting, do not
+    count. An operation that was in flight when a fault began is attributed to that fault. A fault's window
+    ends ``CLIENT_GRACE_S`` after it is healed.
+
+    Attributes:
+        name: ``read_errors`` or ``write_errors``.
+        functions: The function names of the operations to check.
     """
 
     name: str
@@ -34,7 +41,7 @@ class ErrorsOutside:
     limit: int = 0
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of such ops as value; INVALID when none at all was acknowledged. O(ops · faults)."""
+        """Count the errors. The verdict is ``invalid`` if no operation was acknowledged. O(ops · faults)."""
         ops = history.ops
         mine = without_probes(ops, any_of(ops, self.functions))
         ok = mine & ops.outcome_is(Outcome.OK)

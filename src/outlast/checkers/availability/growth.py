@@ -1,10 +1,15 @@
-"""Growth: what the members would gain in a day, in memory, descriptors or disk, by the trend of a shorter run.
+"""Detects leaks by extrapolating each member's use of memory, file descriptors or disk to growth per day.
 
-The first half of a run is its warm-up. The second is cut into equal blocks, and the trend is that of their peaks: a log
-that is truncated, or a member that leads now and then, goes up and down, and it is the peak that has to fit. Of
-descriptors it is the troughs: their peaks count the clients of the moment, and a leak is what stays when those leave.
-The slope is the median of those of all pairs of blocks, which a few outliers do not move, with its distribution-free
-interval. Source: Sen, "Estimates of the Regression Coefficient Based on Kendall's Tau", JASA 63 (1968).
+The first half of a run is treated as warm-up. The second half is divided into equal blocks, and the trend is
+fitted to their peaks. Usage rises and falls when a log is truncated or a member is the leader only some of
+the time, and it is the peak that must fit on the machine. For file descriptors, the trend is fitted to the
+troughs instead: the peaks count the clients that happen to be connected, and a leak is what remains after
+they leave.
+
+The slope is the median of the slopes between all pairs of blocks, which is robust to a few outliers. It comes
+with a distribution-free confidence interval. The cost is linear in the number of samples.
+
+Source: Sen, "Estimates of the Regression Coefficient Based on Kendall's Tau", JASA 63 (1968).
 """
 
 from __future__ import annotations
@@ -24,13 +29,15 @@ from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
 
 SETTLED_SHARE: Final = 0.5
-"""What comes before this share of the time is warming up, and left out of the slope: a recorder has its full size after
-50,000 ops, 40 minutes at the usual pace of a soak."""
+"""The initial fraction of the run that is warm-up and is excluded from the trend.
+
+A recorder reaches its full size after 50,000 operations, which takes 40 minutes at a soak's usual rate.
+"""
 SLOPE_LEAST_S: Final = 600.0
-"""A slope of a shorter time is none: programs that warm up would seem to grow."""
+"""The shortest period from which a trend is computed. Over a shorter one, warm-up would look like growth."""
 BLOCKS: Final = 12
 PEAKS_MIN: Final = 5
-"""Of fewer there is no interval of 95 %."""
+"""The minimum number of blocks with samples. Fewer cannot give a 95% confidence interval."""
 Z_95: Final = 1.959964
 DAY_S: Final = 86_400
 MIB: Final = 1 << 20
@@ -40,7 +47,11 @@ Resource = Literal["memory", "descriptors", "disk"]
 
 @dataclass(frozen=True, slots=True)
 class Trend:
-    """A slope and its interval of 95 %, in units a second. peak: the largest value after the warm-up."""
+    """A slope and its 95% confidence interval, in units per second.
+
+    Attributes:
+        peak: The largest value after the warm-up.
+    """
 
     slope: float
     low: float
@@ -51,9 +62,12 @@ class Trend:
 def trend(
     series: Sequence[tuple[int, float]], least_s: float = SLOPE_LEAST_S, *, troughs: bool = False
 ) -> Trend | None:
-    """Return the trend of the peaks after the warm-up; None where that is shorter than least_s or has too few samples.
+    """Return the trend of the peaks after the warm-up, or None if there is too little data. O(n).
 
-    series: (monotonic ns, value), in order of time. troughs: go by them instead. O(n).
+    Args:
+        series: Pairs of (monotonic nanoseconds, value), in time order.
+        least_s: The minimum length of the period after the warm-up.
+        troughs: Whether to fit the trend to each block's minimum instead of its maximum.
     """
     if not series:
         return None
@@ -80,9 +94,11 @@ def trend(
 
 @dataclass(frozen=True, slots=True)
 class Growth:
-    """Holds what each member would gain in a day to a limit: MiB of memory or of disk, or descriptors.
+    """Checks each member's extrapolated growth per day against a limit.
 
-    least_s: how long the time after the warm-up must be.
+    Attributes:
+        limit: The limit in MiB for memory and disk, or as a count for file descriptors.
+        least_s: The minimum length of the period after the warm-up.
     """
 
     resource: Resource
@@ -95,10 +111,12 @@ class Growth:
         return f"{self.resource}_growth"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the growth in a day of the worst member as value; the evidence has each, and the tool's own memory.
+        """Report the worst member's growth per day. O(samples).
 
-        FAIL when a member's whole interval is above the limit, PASS when none reaches above it, else UNKNOWN; that too
-        for a run that is too short, and for the memory and descriptors of a member that was restarted. O(samples).
+        The evidence lists every member and, for memory, Outlast's own process. The verdict is ``fail`` if a
+        member's entire confidence interval is above the limit, ``pass`` if no interval extends above it, and
+        ``unknown`` otherwise. It is also ``unknown`` if the run was too short and, for memory and
+        descriptors, if a member was restarted.
         """
         if not history.ops.outcome_is(Outcome.OK).any():
             return nothing_acknowledged(self.name, self.limit)
@@ -123,7 +141,7 @@ class Growth:
         return Finding(self.name, verdict, summary, judged[0][1], self.limit, evidence=tuple(evidence))
 
     def _judge(self, node: str, samples: Sequence[ResourceSample]) -> tuple[Verdict, float | None, Evidence]:
-        """Return one member's verdict, its growth in a day, and both in words."""
+        """Return one member's verdict, its growth per day, and the evidence that describes it."""
         if self.resource != "disk" and len({sample.pid for sample in samples}) > 1:
             said = f"{node} was restarted, so the trend of its {self.resource} cannot be measured"
             return Verdict.UNKNOWN, None, Evidence(said, (), {"node": node})

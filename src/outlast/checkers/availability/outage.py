@@ -1,4 +1,4 @@
-"""Outage: for how long after a fault nothing was acknowledged that lasted."""
+"""Measures downtime (RTO): the longest time after a fault in which no write was acknowledged and survived."""
 
 from __future__ import annotations
 
@@ -30,24 +30,38 @@ from outlast.units import NS_PER_S
 _MANAGERS = ("manager", "dcs")
 
 _SAME_REPORT_NS: Final = 100
-"""Acks that are this close were counted by one line of a program's output."""
+"""Acks that are this close together came from a single line of a program's output."""
 
 _IDLE_NS_MAX: Final = NS_PER_S // 4
 _IDLE_SHARE_MAX: Final = 0.1
-"""Reconnection is not measured if more than both of these may have been the pause between two writes."""
+"""The reconnection time is not reported if the clients may have been idle for too much of it.
+
+That is the case if the idle time exceeds both this fraction of the reconnection time and ``_IDLE_NS_MAX``.
+"""
 
 OPEN_NS_MIN: Final = NS_PER_S // 10
-"""An op that ends with the load was asked this short before: nothing is known of it, and nothing is wrong."""
+"""The minimum length of an unfinished outage at the end of the workload.
+
+An operation that started less than this long before the end may simply have been in flight.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Gap:
-    """The longest time without a surviving ack. fault: the one that began nearest to it, or None.
+    """A period without an acknowledged write that survived.
 
-    ended: False when the load ended first. detect_s, promote_s, route_s: its parts, None where the
-    observations show no new primary; together they are seconds. promote_s alone is None if detection was not observed
-    separately, and detect_s then covers both; route_s alone if clients wrote too rarely to measure it.
-    partition: of a log, where only that one is meant.
+    ``detect_s``, ``promote_s`` and ``route_s`` are the phases of a failover, and add up to ``seconds``. All
+    three are None if no new primary was observed.
+
+    Attributes:
+        ended: False if the workload ended before the gap did.
+        fault: The fault that began closest to the start of the gap, or None.
+        detect_s: The time until the failure was detected.
+        promote_s: The time from detection to promotion. It is None if detection was not observed separately,
+            and ``detect_s`` then covers both phases.
+        route_s: The time from promotion to the first ack. It is None if clients wrote too rarely to measure
+            it.
+        partition: The partition of a log, if the gap applies only to that partition.
     """
 
     start_ns: int
@@ -61,15 +75,14 @@ class Gap:
 
     @property
     def seconds(self) -> float:
-        """Its length."""
         return (self.end_ns - self.start_ns) / NS_PER_S
 
 
 def availability(history: History, workload: str = "append", *, lasting: bool = True) -> float:
-    """Return the share of the application's ops that succeeded and, with lasting, survived.
+    """Return the fraction of the application's operations that succeeded and, if ``lasting`` is set, survived.
 
-    An op that was due and not sent counts as failed. Outlast's own probes do not count, nor do ops that were due
-    before the load began, while clients were still connecting.
+    An operation that was due but not sent counts as failed. Outlast's own probes do not count, and neither do
+    operations that were due before the workload started, while the clients were still connecting.
     """
     begun = history.ops.invoke_ns >= history.start_ns
     writes = int((requests_of(history, workload) & begun).sum())
@@ -78,19 +91,28 @@ def availability(history: History, workload: str = "append", *, lasting: bool = 
 
 
 def longest_gap(history: History, workload: str = "append", *, lasting: bool = True) -> Gap:
-    """Return the longest time in which clients asked and got no ack that survived.
+    """Return the longest period in which clients sent requests and received no ack that survived. O(n log n).
 
-    It begins with the first op, open or new, that has no such ack yet, so a time in which nobody asked is no outage;
-    it ends with the next ack. Nothing before the load's start or the first fault's counts. One that the load's end
-    cuts off is at least that long: ``ended`` is False then. An ack that the final read misses ends no gap; without a
-    final read, or with lasting off, every ack counts; with lasting off, every time counts as one in which was asked.
-    A log of several partitions is out while any of them is. Acks to Outlast's own probes end no gap. O(n log n).
+    After an ack, a gap begins as soon as an operation is in flight, so idle time is not downtime. It ends
+    with the next ack. Time before the start of the workload or of the first fault does not count. If the
+    workload ends first, the length is only a lower bound and ``ended`` is False.
+
+    An ack does not end a gap if the final read lacks its write, or if it went to one of Outlast's own probes.
+    Without a final read, every write is assumed to have survived. A log with several partitions is down while
+    any of them is.
+
+    Args:
+        lasting: If False, every write is assumed to have survived, and the clients are assumed to be waiting
+            at all times.
     """
     return max(*_gaps(history, workload, lasting, not lasting), key=lambda gap: gap.seconds)
 
 
 def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -> tuple[Gap, Gap]:
-    """Return the longest gap that ended, and the one that the load's end cut off; of no length where there is none."""
+    """Return the longest gap that ended, and the gap that was still open when the workload ended.
+
+    If there is no such gap, a gap of zero length takes its place.
+    """
     ops = history.ops
     writes, survived = requests_of(history, workload), durable_acks_of(history, workload, lasting=lasting)
     acks = np.sort(ops.complete_ns[survived])
@@ -98,10 +120,10 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
     begin_ns = max(begin_ns, min((fault.started_ns for fault in history.faults), default=begin_ns))
     end_ns = max(begin_ns, history.end_ns or (int(acks[-1]) if len(acks) else 0))
     inside = acks[acks > begin_ns]
-    # The first ack at or after the load's end, of an op that was open then, still says when an outage was over.
+    # Keep the first ack at or after the end of the workload, because it still shows when an outage ended.
     inside = inside[: int(np.searchsorted(inside, end_ns)) + 1]
     moments = np.concatenate([[begin_ns], inside])
-    # A program of somebody's tells of an op when it is done: it may be asking at any time, at its own pace.
+    # A user's program reports an operation only when it completes, so it may be waiting at any time.
     starts = moments if always_asking else _first_asked(history, writes, moments)
     pause_ns = 2 * _usual_pause_ns(acks) if always_asking else 0
     lengths = inside - np.minimum(starts[:-1], inside)
@@ -128,7 +150,10 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
 
 
 def _usual_pause_ns(acks: I64) -> int:
-    """Return how long a program usually takes between two acks. Not the median: its clients may write in step."""
+    """Return the usual interval between two acks, as the 90th percentile.
+
+    The median would be too low if the clients write in lockstep.
+    """
     pauses = np.diff(acks)
     pauses = pauses[pauses > _SAME_REPORT_NS]
     return int(np.quantile(pauses, 0.9, method="lower")) if len(pauses) else 0
@@ -137,10 +162,11 @@ def _usual_pause_ns(acks: I64) -> int:
 def _partition_gaps(
     history: History, writes: Mask, survived: Mask, begin_ns: int, end_ns: int
 ) -> Iterator[Gap]:
-    """Yield each partition's longest gap, and the one that the load's end cut off if there is one.
+    """Yield each partition's longest gap, and the gap that was still open when the workload ended, if any.
 
-    A gap lasts while some client waits for the partition and none gets an ack from it. A client waits from an op's
-    start to its ack, or else until its next op: meanwhile it looks for the partition's leader, which is not recorded.
+    A gap lasts while some client waits for the partition and none receives an ack from it. A client waits
+    from the start of an operation until its ack or, without one, until its next operation. In between, it is
+    searching for the partition's leader, which the history does not record.
     """
     ops = history.ops
     by_process = np.argsort(ops.process, kind="stable")
@@ -148,7 +174,7 @@ def _partition_gaps(
     until = np.full(len(ops), NEVER)
     until[by_process[:-1][is_followed]] = ops.invoke_ns[by_process[1:][is_followed]]
     until[survived] = ops.complete_ns[survived]
-    # Ops that no client was free to send have a process of their own, which waits for nothing.
+    # Operations that were not sent belong to a separate process, which is not a client and never waits.
     is_client = np.isin(ops.process, np.unique(ops.process[~ops.outcome_is(Outcome.FAIL)]))
     asked = np.flatnonzero(
         writes & is_client & (ops.key != NONE) & (until > begin_ns) & (ops.invoke_ns < end_ns)
@@ -157,7 +183,8 @@ def _partition_gaps(
     partitions, firsts = np.unique(ops.key[asked], return_index=True)
     for partition, mine in zip(partitions.tolist(), np.split(asked, firsts[1:]), strict=False):
         since, reach = np.maximum(ops.invoke_ns[mine], begin_ns), np.maximum.accumulate(until[mine])
-        is_last = np.append(since[1:] > reach[:-1], True)  # before a time in which nobody waits
+        # True for the last operation before a period in which no client waits.
+        is_last = np.append(since[1:] > reach[:-1], True)
         acks = np.sort(until[mine][survived[mine]])
         starts = np.sort(np.concatenate([since[np.roll(is_last, 1)], acks[acks < end_ns]]))
         ends = np.minimum(
@@ -167,20 +194,24 @@ def _partition_gaps(
         place = int(np.argmax(np.where(ends == NEVER, 0, ends - starts)))
         if ends[place] != NEVER:
             yield Gap(int(starts[place]), int(ends[place]), ended=True, partition=partition)
-        # A client that is pinned to another node is refused all the time; the next ack may just not have been due.
+        # A client that is pinned to another node is always refused, so allow for the usual interval between
+        # acks: the next one may not have been due yet.
         pause_ns = 2 * int(np.median(np.diff(acks))) if len(acks) > 2 else 0
         if ends[-1] == NEVER and end_ns - starts[-1] >= OPEN_NS_MIN + pause_ns:
             yield Gap(int(starts[-1]), end_ns, ended=False, partition=partition)
 
 
 def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
-    """Return when it was first asked from each moment on: at once where an op is open, NEVER where none follows."""
+    """Return, for each moment, the first time from then on at which an operation was in flight.
+
+    That is the moment itself if one was already in flight, and NEVER if none follows.
+    """
     ops = history.ops
     invoked, completed = ops.invoke_ns[writes], ops.complete_ns[writes]
     begun = np.sort(invoked)
     ended = np.sort(
         np.where(completed == NEVER, invoked, completed)
-    )  # an op whose client is gone asks no more
+    )  # An operation that never completed has lost its client, so it does not count as in flight.
     after = np.searchsorted(begun, moments, side="right")
     following = np.append(begun, NEVER)[after]
     is_open = after > np.searchsorted(ended, moments, side="right")
@@ -188,12 +219,15 @@ def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
 
 
 def _split(gap: Gap, history: History, survived: Mask) -> Gap:
-    """Return the gap with the fault that began nearest to it, and its parts as far as a new primary was observed.
+    """Add the nearest fault to a gap and, if a new primary was observed, the phases of the failover.
 
-    detect: until the manager or DCS no longer shows the old primary as leader, or anyone is primary in its
-    place; promote: until a node other than the old primary says itself that it is primary; route: until the first
-    ack that survived. Observations are samples, so a moment that was sampled later than what must follow it is
-    moved back to that. There are no parts when the same node came back, even on a new timeline.
+    - Detection lasts until the manager or the DCS no longer shows the old primary as the leader, or until
+      another node is shown as the primary.
+    - Promotion lasts until another node itself reports that it is the primary.
+    - Routing lasts until the first ack that survived.
+
+    Observations are samples and can be late, so the end of each phase is capped at the end of the next. There
+    are no phases if the old primary came back, even on a new timeline.
     """
     begun = [fault for fault in history.faults if fault.started_ns < gap.end_ns]
     fault = min(begun, key=lambda fault: abs(fault.started_ns - gap.start_ns), default=None)
@@ -235,12 +269,17 @@ def _split(gap: Gap, history: History, survived: Mask) -> Gap:
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """Holds ``outage_s`` and ``connect_outage_s`` to a limit in seconds; without one it only measures.
+    """Checks the downtime of the workload (``outage_s``) and of new connections (``connect_outage_s``).
 
-    lasting: whether only acks that the final read finds count; False for loads whose values nobody can read back, or
-    were deleted on purpose. always_asking: the clients are programs that may be waiting at any time, without an op on
-    record; implied where lasting is False. required: the user stated the limit, so a program must report its ops.
-    per_fault: the limit counts again from each fault that removes a member.
+    Attributes:
+        limit: The limit in seconds, or None to measure without a limit.
+        lasting: Whether an ack counts only if the final read finds its write. Use False if the workload's
+            values cannot be read back or were deleted on purpose.
+        always_asking: Whether the clients are programs that may be waiting at any time, without a recorded
+            operation. ``lasting=False`` implies this.
+        required: Whether the user set the limit explicitly, in which case a program must report its
+            operations.
+        per_fault: Whether the limit starts again at each fault that removes a member.
     """
 
     workload: str = "append"
@@ -253,10 +292,11 @@ class Outage:
     name: ClassVar[str] = "outage"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the outage in seconds as value; its evidence has the parts and the availability. O(n log n).
+        """Report the downtime in seconds, with the failover phases and the availability as evidence. O(n log n).
 
-        INVALID when nothing was acknowledged, UNKNOWN where an outage within the limit is only a lower bound: without
-        a final read (an ack that is lost ends no outage), and when it was not over at the end of the load.
+        The verdict is ``invalid`` if nothing was acknowledged. It is ``unknown`` if the downtime is within
+        the limit but is only a lower bound. That happens if the outage outlasted the workload, or if there is
+        no final read to show which acknowledged writes survived.
         """
         if self.per_fault and self.limit is not None:
             return judged_per_fault(self._against, history, self.limit)

@@ -1,4 +1,4 @@
-"""Priorities: of the standbys that could take over, the one that was given the highest priority did."""
+"""Checks that the eligible standby with the highest priority was promoted."""
 
 from __future__ import annotations
 
@@ -11,15 +11,19 @@ from outlast.history.history import History
 from outlast.units import NS_PER_S
 
 FRESH_NS = 3 * NS_PER_S
-"""A standby counts as able to take over when it was seen as one so shortly before the fault or later."""
+"""A standby is eligible for promotion if it was last observed at most this long before the fault, or later."""
 
 
 @dataclass(frozen=True, slots=True)
 class Priorities:
-    """Compares each node that began a new timeline with the standbys that answered at that time.
+    """Compares the priority of each promoted node with those of the standbys that were responding at the time.
 
-    priorities: by node, higher first; nodes that it does not name do not count. Not for a drill that names the node
-    that is to lead, nor for standbys so far behind that a manager may pass them over.
+    The check is not suitable if the drill names the node to promote, or if standbys lag so far behind that
+    the manager may skip them.
+
+    Attributes:
+        priorities: The priority of each node. A higher number is preferred, and nodes that are not listed are
+            ignored.
     """
 
     priorities: Mapping[str, int]
@@ -27,9 +31,9 @@ class Priorities:
     name: ClassVar[str] = "by_priority"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of promotions against the priorities as value. O(observations).
+        """Count the promotions that violated the priorities. O(observations).
 
-        UNKNOWN when nobody was promoted, or only where there was no choice.
+        The verdict is ``unknown`` if no promotion had more than one candidate.
         """
         wrong: list[Evidence] = []
         chosen: list[str] = []
@@ -60,7 +64,7 @@ class Priorities:
 
 
 def _promotions(history: History) -> Iterator[tuple[str, tuple[str, ...]]]:
-    """Yield each node that was first seen as primary of a newer timeline, and the standbys beside it then."""
+    """Yield each node that became the primary of a newer timeline, with the other standbys that were eligible."""
     newest = 0
     standbys: dict[str, int] = {}
     for seen in sorted(history.observations, key=lambda seen: seen.at_ns):

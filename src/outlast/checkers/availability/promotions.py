@@ -1,4 +1,4 @@
-"""Promotions: nobody becomes primary but by a fault or on an operator's word; somebody does where that was promised."""
+"""Checks that promotions happen only because of a fault or an operator, and that expected failovers do happen."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ from outlast.units import NS_PER_S
 
 
 def _first_seen(history: History) -> dict[tuple[str, int], int]:
-    """Return when each node was first seen as the primary of each timeline, ns; the earliest first.
+    """Map each (node, timeline) to the time at which the node was first seen as its primary, earliest first.
 
-    Where timelines are not shown, each node that turns primary is taken to begin the next one.
+    If the servers do not report timelines, each node that becomes the primary is assumed to start the next
+    one.
     """
     first: dict[tuple[str, int], int] = {}
     roles: dict[str, str] = {}
@@ -35,14 +36,17 @@ def _first_seen(history: History) -> dict[tuple[str, int], int]:
 
 @dataclass(frozen=True, slots=True)
 class Promotions:
-    """Counts all promotions, also those during a fault: for faults that must not cost a failover."""
+    """Counts all promotions, including those during a fault. Use it for faults that must not cause a failover."""
 
     limit: int = 0
 
     name: ClassVar[str] = "promotions"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return their number as value; UNKNOWN when no primary was observed. O(observations log observations)."""
+        """Count the promotions.
+
+        The verdict is ``unknown`` if no primary was observed. O(n log n) in the observations.
+        """
         first = _first_seen(history)
         if not first:
             return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
@@ -58,10 +62,10 @@ class Promotions:
 
 @dataclass(frozen=True, slots=True)
 class UnplannedPromotions:
-    """Counts the nodes that took writes on a timeline of their own while no fault or act of ours was under way.
+    """Counts the promotions that were observed while no fault or planned action was in progress.
 
-    The first primary is nobody's promotion. A node that says that it is primary on a timeline that it was seen to lead
-    before is the same one.
+    The first primary is not a promotion. Neither is a node that reports being the primary of a timeline on
+    which it was already seen as the primary.
     """
 
     limit: int = 0
@@ -69,7 +73,10 @@ class UnplannedPromotions:
     name: ClassVar[str] = "unplanned_promotions"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return their number as value; UNKNOWN when no primary was observed. O(observations + faults)."""
+        """Count the unplanned promotions. O(observations + faults).
+
+        The verdict is ``unknown`` if no primary was observed.
+        """
         windows = fault_windows(history)
         first = _first_seen(history)
         if not first:
@@ -103,11 +110,15 @@ class UnplannedPromotions:
 
 @dataclass(frozen=True, slots=True)
 class LeaderChanges:
-    """Counts how often another node came to lead, and holds that to a lower limit: who promises a failover shows it.
+    """Checks that the primary or leader changed at least ``limit`` times, to prove that an expected failover
+    happened.
 
-    limit: 0 wants no change at all, since every run has at least that many.
-    model_s: the longest outage that the system's own settings allow. A load that ended sooner after the first fault
-    proves nothing of who would have taken over. 0 if waiting longer would change nothing.
+    Attributes:
+        limit: The minimum number of changes. A minimum of 0 would always be met, so 0 means that no change is
+            allowed.
+        model_s: The longest downtime that the system's settings allow. If the workload ended sooner than this
+            after the first fault, a missing failover is ``invalid`` instead of a failure. It is 0 if waiting
+            longer would make no difference.
     """
 
     limit: int = 1
@@ -116,9 +127,10 @@ class LeaderChanges:
     name: ClassVar[str] = "leader_changes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return their number as value, with who followed whom as evidence; UNKNOWN when no leader was observed.
+        """Count the changes, and list who took over from whom as evidence. O(observations).
 
-        A node that leads again on a later timeline, with nobody in between, is no change. O(observations).
+        It is not a change if the same node leads two consecutive timelines. The verdict is ``unknown`` if no
+        leader was observed.
         """
         led = {(timeline, node): at_ns for (node, timeline), at_ns in _first_seen(history).items()}
         at_least = self.limit > 0

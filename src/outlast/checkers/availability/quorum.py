@@ -1,4 +1,4 @@
-"""Without a majority: nothing may be acknowledged then, and soon after it is back something must be."""
+"""Checks that no write is acknowledged without a majority, and that writes resume soon after it is restored."""
 
 from __future__ import annotations
 
@@ -33,14 +33,15 @@ TAKING: Final[Mapping[str, Mapping[str, JSON]]] = {
     "process_stop": {},
     "stop_all_start_all": {},
 }
-"""Faults that leave each of their targets without the others, and with which parameters."""
+"""The faults that cut each of their targets off from all other nodes, with the parameters that this requires."""
 
 
 def windows_without_majority(history: History) -> list[tuple[int, int]]:
-    """Return the (start, end) times, ns, in which effective faults had taken half of the nodes or more.
+    """Return the (start, end) periods, in nanoseconds, in which faults had removed at least half of the nodes.
 
-    From when the last of them had been injected until the first of them began to be healed. Nodes: all that were
-    observed, or that the final read compared.
+    Only faults that took effect count. A period begins once the last of them has been injected, and ends when
+    the first of them ends or begins to be healed. The nodes are all those that were observed or that the
+    final read compared.
     """
     nodes = {seen.node for seen in history.observations if seen.source == "node"}
     if history.final is not None:
@@ -69,7 +70,7 @@ def windows_without_majority(history: History) -> list[tuple[int, int]]:
 
 @dataclass(frozen=True, slots=True)
 class NoMajority:
-    """Counts acknowledged writes that were sent and answered while no majority was there."""
+    """Counts the writes that were both sent and acknowledged during a period without a majority."""
 
     workload: str
     limit: int = 0
@@ -77,7 +78,11 @@ class NoMajority:
     name: ClassVar[str] = "accepted_without_majority"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return their number as value. O(n · windows). INVALID when there was no such moment."""
+        """Count the writes. O(n · windows).
+
+        The verdict is ``invalid`` if the majority was never lost, or if no operation was attempted while it
+        was.
+        """
         windows = windows_without_majority(history)
         if not windows:
             summary = "no fault affected a majority of the nodes, so this check proves nothing"
@@ -114,7 +119,7 @@ class NoMajority:
 
 @dataclass(frozen=True, slots=True)
 class WritableAgain:
-    """Holds the time from the return of a majority to the next write that is acknowledged and stays."""
+    """Checks the time from the restoration of a majority to the next acknowledged write that survived."""
 
     workload: str
     limit: float
@@ -122,7 +127,7 @@ class WritableAgain:
     name: ClassVar[str] = "writable_again"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the longest such time in seconds as value. INVALID when the majority was never lost."""
+        """Report the longest such time in seconds. The verdict is ``invalid`` if the majority was never lost."""
         windows = windows_without_majority(history)
         values = final_values(history, self.workload)
         if not windows:

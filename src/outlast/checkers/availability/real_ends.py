@@ -1,4 +1,4 @@
-"""From when a node's return is timed: from the real end of its fault, which may be long before the healing."""
+"""Finds when each fault actually ended, which may be long before it was healed. Rejoin time is measured from then."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from outlast.history.history import FaultRecord
 
 
 def healed_at_real_ends(faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
-    """Return the faults with ``healed_ns`` moved back to when each really ended. O(faults²).
+    """Return the faults with ``healed_ns`` set to the time at which each one actually ended. O(faults²).
 
-    A fault that ended while another still held one of its targets ends with that one: no node could return sooner.
+    If a fault ended by itself while another fault still affected one of its targets, it is treated as ending
+    with that other fault, because the node could not have returned sooner.
     """
     by_start = sorted(faults, key=lambda fault: fault.started_ns)
     return tuple(replace(fault, healed_ns=_free_from_ns(fault, by_start)) for fault in faults)

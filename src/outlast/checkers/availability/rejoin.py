@@ -1,4 +1,4 @@
-"""Rejoin: a node that a fault took comes back once the fault is healed, and whether Outlast had to help."""
+"""Checks that a node rejoins the cluster after its fault is healed, and reports whether it needed help."""
 
 from __future__ import annotations
 
@@ -15,22 +15,26 @@ from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 
 WIRES: Final = "net_"
-"""How the names of faults of the wires begin."""
+"""The prefix of the names of network faults."""
 HELD_S: Final = "held_s"
-"""The detail that says how much of a time our own faults took: no slowness made that."""
+"""The key in the evidence details for how long another fault kept the node out. Overload cannot explain that time."""
 HELP_SHOWN: Final = 4
 _REJOIN_ACTIONS: Final = ("start", "rejoin", "attach", "follow_script", "lease")
 
 
 @dataclass(frozen=True, slots=True)
 class Rejoin:
-    """Holds the time from a fault's real end until its targets follow again to a limit in seconds.
+    """Checks the time from the actual end of a fault until its targets have rejoined the cluster.
 
-    relink_s: how long the system, by its own documentation, may take to notice after a partition that a peer's
-    connection is dead and to dial anew. Faults of the wires are given that much more, and the finding says so.
+    A target has rejoined when it follows the primary again, or is the primary, and no load balancer has it
+    detached. If the next fault hits a target before it has rejoined, only the rejoin after that fault is
+    checked. A node that is not expected back, for example because its fault is never healed, is not checked.
 
-    A target has rejoined when it follows again and no balancer has it detached. A fault that the next one on the same
-    target overtook is judged by that one. A node with a fault that is never healed is not judged.
+    Attributes:
+        limit: The limit in seconds.
+        relink_s: How long the system may take, according to its documentation, to notice a dead connection
+            after a partition and to reconnect. This is added to the limit if any of the checked faults is a
+            network fault, and the summary mentions it.
     """
 
     limit: float
@@ -39,9 +43,10 @@ class Rejoin:
     name: ClassVar[str] = "rejoin"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the longest rejoin in seconds as value. O(faults · observations).
+        """Report the longest rejoin time in seconds. O(faults · observations).
 
-        UNKNOWN when no healed fault had a node for a target, or when nodes answer and do not show their positions.
+        The verdict is ``unknown`` if no healed fault targeted a node, or if the nodes respond but do not
+        report their WAL positions.
         """
         history = replace(history, faults=healed_at_real_ends(history.faults))
         shown = {seen.node for seen in history.observations if seen.source == "node"}
@@ -93,7 +98,9 @@ class Rejoin:
 
 
 def operator_help(history: History, nodes: Collection[str]) -> str:
-    """Return the operator actions that brought nodes back, as a clause; "" if they came back by themselves."""
+    """Return a summary clause that lists the operator actions that brought these nodes back, or "" if there
+    were none.
+    """
     actions = [one for one in history.operator_actions if one.node in nodes and one.action in _REJOIN_ACTIONS]
     listed = [
         f"{one.action} on {one.node} at {seconds_in(history, one.at_ns):.1f} s"
@@ -117,7 +124,9 @@ def _not_back(history: History, node: str) -> Evidence:
 def back_in_service(
     observations: Sequence[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
 ) -> int | None:
-    """Return when a node first followed again and was attached to its balancer; None if not before until_ns."""
+    """Return when a node was first both following and attached to its load balancer, or None if not before
+    ``until_ns``.
+    """
     follows_ns = follows_again(observations, node, since_ns, until_ns)
     return None if follows_ns is None else _attached_again(observations, node, follows_ns, until_ns)
 
@@ -125,7 +134,7 @@ def back_in_service(
 def _attached_again(
     observations: Iterable[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
 ) -> int | None:
-    """Return the first moment from since_ns on at which no balancer had a node detached."""
+    """Return the first time from ``since_ns`` on at which no load balancer had the node detached, or None."""
     back_ns: int | None = since_ns
     changes = (seen for seen in observations if seen.source == "balancer" and seen.node == node)
     for seen in sorted(changes, key=lambda seen: seen.at_ns):
@@ -138,14 +147,17 @@ def _attached_again(
 def follows_again(
     observations: Iterable[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
 ) -> int | None:
-    """Return when a node was first seen to follow after since_ns, or to lead; None when it was not, until until_ns.
+    """Return when a node was first seen following the primary, or being the primary, after ``since_ns``.
 
-    It follows when it is on the newest timeline that any node showed by then, and its own position moves with the
-    primary's, seen twice in a row: first it has what the primary had at since_ns, then also what the primary had after
-    that first sight. What a node or its primary merely says of it, such as that it streams, is no sight of anything: a
-    server that is up and gets nothing says so too. O(observations).
+    A standby is following if it is on the newest timeline seen so far and its WAL position keeps up with the
+    primary's in two samples. In the first, it must have reached the position that the primary had at
+    ``since_ns``. In the second, it must have reached the position that the primary had after the first
+    sample. A reported state such as "streaming" is ignored, because a server that is up but receives nothing
+    can report it too.
+
+    The result is None if this did not happen before ``until_ns``. O(observations).
     """
-    newest, goal = 0, -1  # goal: the position to be reached, −1 while it is not known
+    newest, goal = 0, -1  # goal is the WAL position to reach, or −1 while that is unknown.
     first: NodeObservation | None = None
     for seen in sorted(observations, key=lambda seen: seen.at_ns):
         if seen.source != "node" or seen.at_ns >= until_ns:
@@ -168,7 +180,7 @@ def follows_again(
 
 
 def last_healing_ns(faults: Sequence[FaultRecord]) -> int | None:
-    """Return when the last fault ended; None without one, and when a later one never was."""
+    """Return when the last fault ended, or None if none ended or if a later fault was never healed."""
     faults = healed_at_real_ends(faults)
     healed_ns = max((fault.healed_ns for fault in faults if fault.healed_ns is not None), default=None)
     if healed_ns is None or any(fault.healed_ns is None and fault.started_ns > healed_ns for fault in faults):
@@ -177,9 +189,9 @@ def last_healing_ns(faults: Sequence[FaultRecord]) -> int | None:
 
 
 def whole_again_s(history: History) -> float | None:
-    """Return the seconds from the last healing until each node that was seen followed or led; None: not known.
+    """Return the seconds from the end of the last fault until every node was back in service, or None if unknown.
 
-    O(nodes · observations).
+    Nodes that were removed or are not expected back are ignored. O(nodes · observations).
     """
     healed_ns = last_healing_ns(history.faults)
     gone = history.final.removed if history.final is not None else ()
@@ -201,7 +213,10 @@ def _seconds(history: History, fault: FaultRecord, node: str) -> float | None:
 
 
 def _held_s(history: History, fault: FaultRecord, node: str, seconds: float | None) -> float:
-    """Return for how long of a rejoin a fault that was there before held the node: it was back only after that."""
+    """Return for how much of a node's rejoin time an overlapping fault kept it out of the cluster.
+
+    An overlapping fault counts only if the node rejoined after that fault had ended.
+    """
     healed = fault.healed_ns
     assert healed is not None
     ends = (

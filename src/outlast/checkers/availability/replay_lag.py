@@ -1,4 +1,4 @@
-"""Replay lag: how many seconds standbys stay behind the primary when no fault is to blame."""
+"""Checks the replay lag of standbys, except while the cluster is recovering from a fault."""
 
 from __future__ import annotations
 
@@ -14,10 +14,14 @@ from outlast.history.wording import plural, seconds_beside
 
 @dataclass(frozen=True, slots=True)
 class ReplayLag:
-    """Holds the lag that the primary reports of each standby to a limit in seconds, outside the recovery windows.
+    """Checks each standby's lag, as the primary reports it in ``pg_stat_replication.replay_lag``.
 
-    A window lasts from a fault's start until it is healed and every standby follows within the limit again, but at
-    most ``windows.SETTLE_MAX_S`` longer than the healing. Source: pg_stat_replication.replay_lag.
+    Samples in a recovery window are ignored. A window lasts from the start of a fault until it is healed and
+    the standbys are streaming within the limit again. It ends at most ``windows.SETTLE_MAX_S`` after the
+    fault is healed.
+
+    Attributes:
+        limit: The limit in seconds.
     """
 
     limit: float
@@ -25,7 +29,7 @@ class ReplayLag:
     name: ClassVar[str] = "replay_lag"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the longest lag in seconds as value; UNKNOWN when none was observed. O(faults · observations)."""
+        """Report the longest lag in seconds. The verdict is ``unknown`` without samples. O(faults · observations)."""
         windows = recovery_windows(history, self.limit)
         lags = [
             seen

@@ -1,7 +1,7 @@
-"""Lets the checkers of a write load judge any workload.
+"""An adapter that lets the checkers of a write workload check any workload.
 
-Outage, availability, throughput and the like are written for operations with unique values that the final read finds.
-``OnRequests`` shows them the operations of any workload in that form.
+The checkers for downtime, availability and throughput expect operations with unique values that the final
+read returns. ``OnRequests`` presents the operations of any workload to them in that form.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from outlast.history.history import History
 from outlast.history.op import ABANDONED, ABORTED, NO_ROW, Mask, Outcome
 
 REQUESTS: Final = "requests"
-"""The workload's name to give to a checker inside ``OnRequests``."""
+"""The workload name to pass to a checker that is wrapped in ``OnRequests``."""
 
 
 class Access(StrEnum):
-    """Which of a workload's operations are meant."""
+    """Selects a workload's reads, its writes, or both."""
 
     ALL = "all"
     READS = "reads"
@@ -34,13 +34,13 @@ class Access(StrEnum):
 class Requests:
     """A selection of operations.
 
-    Args:
-        functions: the operations' functions; empty for all.
-        access: reads, writes or both.
-        read_back: whether a write counts only if it survived. False where rows are deleted on purpose.
-        need_timeline: leave out acknowledged operations that name no timeline, such as a compare-and-set that
-            changed no row.
-        read_function: the workload's own function for reads.
+    Attributes:
+        functions: The function names to select. An empty tuple selects all.
+        access: Whether to select reads, writes or both.
+        read_back: Whether a write counts only if it survived. Use False if rows are deleted on purpose.
+        need_timeline: Whether to exclude acknowledged operations without a timeline, such as a
+            compare-and-set that changed no row.
+        read_function: The function name of the workload's reads.
     """
 
     functions: tuple[str, ...] = ()
@@ -50,7 +50,7 @@ class Requests:
     read_function: str = ""
 
     def select(self, history: History) -> Mask:
-        """Return their mask. Transactions that the workload itself chose to roll back are left out. O(n)."""
+        """Return the mask of the selected operations, without those that the workload chose to roll back. O(n)."""
         ops = history.ops
         mask = np.zeros(len(ops), dtype=np.bool_)
         if self.access is not Access.WRITES:
@@ -64,7 +64,11 @@ class Requests:
         return mask & ~ops.error_is(NO_ROW, ABORTED, ABANDONED)
 
     def view(self, history: History) -> History:
-        """Return the history with these operations as the workload REQUESTS, each with its index as its value."""
+        """Return a history in which the selected operations form the workload ``REQUESTS``.
+
+        Each operation's value is its index, and the final read lists the indices of those that count as
+        successful.
+        """
         ops, selected = history.ops, self.select(history)
         kept = selected & ops.outcome_is(Outcome.OK)
         if self.read_back:
@@ -81,7 +85,7 @@ class Requests:
 
 @dataclass(frozen=True, slots=True)
 class OnRequests:
-    """Runs a checker, made for the workload REQUESTS, on a selection of operations."""
+    """Runs a checker that was created for the workload ``REQUESTS`` on a selection of operations."""
 
     checker: Checker
     requests: Requests
@@ -97,11 +101,12 @@ class OnRequests:
 
 
 def known_lost(history: History) -> Mask:
-    """Return the writes that are known not to have survived. O(n log n).
+    """Return the mask of the writes that are known to be lost. O(n log n).
 
-    A write with a unique value is looked for in the final read. Any other is lost when its WAL position lies beyond the
-    point where the surviving timeline branched off; a loss without a change of timeline is not seen. A workload whose
-    final read holds something other than its values offers ``lost_ops``.
+    A write with a unique value is looked up in the final read. Any other write is lost if its WAL position is
+    at or beyond the point where the surviving timeline branched off, so a loss without a change of timeline
+    is not detected. A workload whose final read contains something other than its written values provides
+    ``lost_ops``.
     """
     ops, final = history.ops, history.final
     lost = np.zeros(len(ops), dtype=np.bool_)

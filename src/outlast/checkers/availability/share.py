@@ -1,4 +1,4 @@
-"""Availability: the share of the application's operations that succeeded and survived."""
+"""Checks availability: the fraction of the application's operations that succeeded and were not lost."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.history.wording import percent_beside
 
 @dataclass(frozen=True, slots=True)
 class Availability:
-    """Holds the share of a workload's ops that succeeded and survived to a lower limit, from 0 to 1."""
+    """Checks a workload's availability against a minimum from 0 to 1."""
 
     workload: str
     limit: float
@@ -22,7 +22,7 @@ class Availability:
     name: ClassVar[str] = "availability"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the share as value; ops that were due and could not be sent count against it. O(n)."""
+        """Report the availability. Operations that were due but could not be sent count as failed. O(n)."""
         if not acks_of(history, self.workload).any():
             return nothing_acknowledged(self.name, self.limit)
         share = availability(history, self.workload)

@@ -1,7 +1,7 @@
-"""How a cluster serves between faults: acknowledgements a second, and the share of operations acknowledged.
+"""Checks the throughput and the success rate between faults.
 
-What happens while a fault lasts is judged by the outage. A fault's window ends once it is healed and an acknowledgement
-has come since.
+The outage check covers the time during faults. Here, a fault's window ends ``GRACE_S`` after the first
+acknowledgement since it was healed.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from outlast.history.wording import percent_beside
 from outlast.units import NS_PER_S
 
 GRACE_S: Final = 1.0
-"""For how long after the first acknowledgement what had piled up is still the fault's."""
+"""How long after the first acknowledgement the backlog of operations is still attributed to the fault."""
 
 QUIET_MIN_S: Final = 3.0
-"""With less time than this between faults there is nothing to be measured."""
+"""The minimum total time between faults that is needed to measure throughput."""
 
 
 @dataclass(frozen=True, slots=True)
 class Throughput:
-    """Holds a workload's acknowledgements a second, between faults, to a lower limit."""
+    """Checks a workload's acknowledged operations per second between faults against a minimum."""
 
     workload: str
     limit: int
@@ -35,7 +35,7 @@ class Throughput:
     name: ClassVar[str] = "throughput"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the rate as value; UNKNOWN when the faults left too little time. O(ops · faults)."""
+        """Report the rate. The verdict is ``unknown`` if there was too little time between faults. O(ops · faults)."""
         if not acks_of(history, self.workload).any():
             return nothing_acknowledged(self.name, self.limit)
         windows = _windows(history, self.workload)
@@ -55,7 +55,7 @@ class Throughput:
 
 @dataclass(frozen=True, slots=True)
 class Success:
-    """Holds the share of a workload's ops, begun and ended between faults, that were acknowledged to a lower limit."""
+    """Checks the fraction of operations that succeeded against a minimum, ignoring those that overlap a fault."""
 
     workload: str
     limit: float
@@ -63,13 +63,13 @@ class Success:
     name: ClassVar[str] = "success"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the share as value; ops that were due and could not be sent count against it. O(ops · faults)."""
+        """Report the success rate. Operations that were due but could not be sent count as failed. O(ops · faults)."""
         acks, ops = durable_acks_of(history, self.workload), history.ops
         if not acks_of(history, self.workload).any():
             return nothing_acknowledged(self.name, self.limit)
         windows = _windows(history, self.workload)
         mine = requests_of(history, self.workload) & outside(ops.invoke_ns, windows)
-        for start, end in windows:  # what was under way when a fault began is the fault's
+        for start, end in windows:  # Skip operations that were in flight when a fault began.
             mine &= ~((ops.invoke_ns < start) & (ops.complete_ns >= start) & (ops.invoke_ns < end))
         asked = int(mine.sum())
         if not asked:
@@ -89,7 +89,7 @@ def _no_time(name: str, limit: float, quiet_s: float) -> Finding:
 
 
 def _windows(history: History, workload: str) -> tuple[Window, ...]:
-    """Return the windows of faults, each until the first acknowledgement after its healing and GRACE_S more."""
+    """Return the fault windows, each extended to ``GRACE_S`` after the first acknowledgement since its end."""
     acked = np.sort(history.ops.complete_ns[durable_acks_of(history, workload, lasting=False)])
     windows = []
     for start, end in fault_windows(history):
@@ -100,7 +100,7 @@ def _windows(history: History, workload: str) -> tuple[Window, ...]:
 
 
 def _quiet_s(history: History, windows: tuple[Window, ...]) -> float:
-    """Return the seconds of the load that lie in no window."""
+    """Return how many seconds of the workload lie outside all windows."""
     quiet_ns, at_ns = 0, history.start_ns
     for start, end in sorted(windows):
         quiet_ns += max(0, min(start, history.end_ns) - at_ns)

@@ -1,4 +1,4 @@
-"""When a cluster may be busy with a fault: what happens outside these windows is nobody's fault but the cluster's."""
+"""The time windows in which a fault can affect the cluster. Problems outside them are not attributed to a fault."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from outlast.history.op import I64, Mask
 from outlast.units import NS_PER_S
 
 SETTLE_MAX_S: Final = 30.0
-"""How long after a fault's healing its window may last at most, while standbys catch up."""
+"""The longest time by which a fault's window is extended after healing, while the standbys catch up."""
 
 Window = tuple[int, int]
 
 
 def fault_windows(history: History) -> tuple[Window, ...]:
-    """Return (start, end) in ns of each fault: from its start to its healing, or the load's end. O(faults)."""
+    """Return each fault's (start, end) in nanoseconds. An unhealed fault ends with the workload. O(faults)."""
     return tuple(
         (fault.started_ns, history.end_ns if fault.healed_ns is None else fault.healed_ns)
         for fault in history.faults
@@ -25,9 +25,9 @@ def fault_windows(history: History) -> tuple[Window, ...]:
 
 
 def recovery_windows(history: History, lag_max_s: float) -> tuple[Window, ...]:
-    """Return the faults' windows, each lasting until every standby seen streams within lag_max_s again.
+    """Return the fault windows, each extended until the standbys are streaming within ``lag_max_s`` again.
 
-    At the longest SETTLE_MAX_S after the healing. O(faults · observations).
+    A window ends at most ``SETTLE_MAX_S`` after its fault is healed. O(faults · observations).
     """
     return tuple((start, _settled(history, end, lag_max_s)) for start, end in fault_windows(history))
 
@@ -47,14 +47,14 @@ def _settled(history: History, healed_ns: int, lag_max_s: float) -> int:
             late.discard(seen.node)
         else:
             late.add(seen.node)
-        # The primary says nothing of itself: all but one are enough.
+        # One of the nodes may be the primary now, which reports no lag for itself, so all but one are enough.
         if len(streaming) >= len(wanted) - 1 and not late:
             return seen.at_ns
     return min(latest_ns, max(history.end_ns, healed_ns))
 
 
 def outside(moments: I64, windows: tuple[Window, ...]) -> Mask:
-    """Return which moments (ns) are in none of the windows. O(moments · windows)."""
+    """Return the mask of the times, in nanoseconds, that lie outside all windows. O(moments · windows)."""
     mask = np.ones(len(moments), dtype=np.bool_)
     for start, end in windows:
         mask &= (moments < start) | (moments > end)
