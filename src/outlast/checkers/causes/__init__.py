@@ -1,1 +1,1 @@
-"""Names the cause of a finding that does not pass, from the logs of the run and the rules of its system."""
+"""Finds the cause of a finding that did not pass, by matching the system's rules against the run's logs."""

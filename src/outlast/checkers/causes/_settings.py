@@ -1,4 +1,4 @@
-"""What a run's settings mean for a rule: whether it applies, which advice is left, and how long its timer is."""
+"""Evaluates the parts of a cause rule that depend on the run's settings: conditions, advice and timers."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _AMOUNT: Final = re.compile(rf"(-?\d+(?:\.\d+)?) ?({'|'.join(_UNIT_S)})")
 
 
 def value_of(key: str, settings: Mapping[str, str]) -> str | None:
-    """Return a setting's value, or None. Of several names separated by ``|``, the first with a value counts."""
+    """Return a setting's value, or None.
+
+    If ``key`` lists several names separated by ``|``, use the first that is set.
+    """
     return next((settings[name] for name in key.split("|") if name in settings), None)
 
 
@@ -25,10 +28,11 @@ def remedy_text(
     """Return the advice that the cluster does not follow yet, or None.
 
     Args:
-        remedy: A rule's.
-        settings: The run's.
-        is_complete: Whether a missing setting is unset. Otherwise it is unknown. Pieces of advice may exclude each
-            other, so only the first that depends on an unknown setting is given, with a caveat.
+        remedy: A rule's remedy.
+        settings: The run's settings.
+        is_complete: Whether a missing setting is known to be unset. Otherwise its value is unknown. Pieces of
+            advice may contradict each other, so of those that depend on an unknown setting, only the first is
+            given, with a caveat.
     """
     if remedy is None or isinstance(remedy, str):
         return remedy
@@ -69,7 +73,10 @@ def _applicable(
 
 
 def timer_s(formula: str, settings: Mapping[str, str]) -> float:
-    """Return the seconds of a sum of products of settings and numbers; 0 if a setting is unknown."""
+    """Evaluate a timer formula, which is a sum of products of settings and numbers.
+
+    Return 0 if a setting is unknown.
+    """
     total_s = 0.0
     for term in formula.split(" + "):
         amounts = [_AMOUNT.fullmatch(value_of(factor, settings) or factor) for factor in term.split(" * ")]

@@ -13,7 +13,13 @@ NOT_IDENTIFIED: Final = "cause not identified"
 
 @dataclass(frozen=True, slots=True)
 class QuotedLine:
-    """A log line: the first of ``times`` that differ only in their figures. at_s: seconds into the load."""
+    """A log line that is quoted in a cause.
+
+    Attributes:
+        at_s: When it was logged, in seconds since the workload started.
+        times: How many lines differed from it only in their numbers, including itself. It was the first of
+            them.
+    """
 
     at_s: float
     node: str
@@ -29,7 +35,12 @@ class QuotedLine:
 
 @dataclass(frozen=True, slots=True)
 class SettingChange:
-    """Keys of the cluster file with new values, as ``--set`` accepts them, and what the user gives up for them."""
+    """A suggested change to the cluster file.
+
+    Attributes:
+        settings: The keys and their new values, as ``--set`` accepts them.
+        cost: The drawback of making the change.
+    """
 
     settings: Mapping[str, object]
     cost: str
@@ -37,18 +48,21 @@ class SettingChange:
 
 @dataclass(frozen=True, slots=True)
 class Cause(Documented):
-    """Why a finding does not pass.
+    """Why a finding did not pass.
 
     Attributes:
-        rule: The id of the rule that fits, None if none does.
+        rule: The ID of the rule that matched, or None.
         sentence: The cause in one sentence.
-        lines: The decisive log lines in time order. Without a rule, the first notable lines of the finding's time.
-        remedy: The setting that is known to help, None if there is none.
-        permanent: Whether an overloaded machine cannot have produced this cause.
-        change: The remedy as settings of this run's cluster, None if it has no such form. No run has verified it.
-        step: Without a rule, the step at which the failover stopped or that took longest, which the sentence then
-            describes: ``detection``, ``election``, ``promotion``, ``routing``, ``none`` if none began, or ``unknown``.
-        risk: How following the remedy can lose data or cause downtime, None if no risk is known.
+        lines: The decisive log lines, in time order. If no rule matched, the first notable lines in the
+            finding's period.
+        remedy: The setting that is known to help, or None.
+        permanent: True if an overloaded machine cannot have produced this cause.
+        change: The remedy as settings for this run's cluster, or None if it has no such form. No run has
+            verified it.
+        step: If no rule matched, the step at which the failover stopped or that took longest, which
+            ``sentence`` then describes. It is ``detection``, ``election``, ``promotion``, ``routing``,
+            ``unknown``, or ``none`` if no failover began.
+        risk: How following the remedy can lose data or cause downtime, or None if no risk is known.
     """
 
     rule: str | None = None

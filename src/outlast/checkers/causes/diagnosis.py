@@ -1,4 +1,4 @@
-"""Finds the first rule that fits a finding, on its node and in its time, and quotes the lines that prove it."""
+"""Finds the first rule that matches the logs for a finding's node and period, and quotes the matching lines."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ from outlast.units import NS_PER_S
 
 LINES_MAX: Final = 6
 LEAD_NS: Final = 2 * NS_PER_S
-"""A cause is logged shortly before its effect, and some programs log whole seconds only."""
+"""How long before a symptom a log line can still match.
+
+A cause is logged shortly before its effect, and some programs log timestamps only to the second.
+"""
 TRAIL_NS: Final = 3 * NS_PER_S // 2
 _ROUNDING_NS: Final = NS_PER_S // 1000
 _FINDING: Final = "finding"
@@ -48,14 +51,14 @@ _NO_FINAL_READ: Final = Cause(
 
 @dataclass(frozen=True, slots=True)
 class Diagnostician:
-    """The rules for one run.
+    """Explains the findings of one run.
 
     Attributes:
-        rules: In the order in which they are tried.
-        settings: Those of the cluster by dotted name, and the run's ``route``, as text.
-        kinds: What the members that are not nodes are, by name: ``dcs``, ``monitor``, ``proxy``, …
-        advise: Completes a finding that a rule has explained, with the change of settings to try.
-        steps: The line that shows each step of a failover as completed.
+        rules: The cause rules, in the order in which they are tried.
+        settings: The cluster's settings by dotted name, and the run's ``route``, all as text.
+        kinds: The kind of each member that is not a node, by name, such as ``dcs``, ``monitor`` or ``proxy``.
+        advise: Adds a suggested change of settings to a finding that a rule has explained.
+        steps: For each step of a failover, the log line that shows that it was completed.
         knows_settings: Whether a setting that is missing from ``settings`` is unset, as opposed to unknown.
     """
 
@@ -67,7 +70,7 @@ class Diagnostician:
     knows_settings: bool = True
 
     def explained(self, finding: Finding, history: History) -> Finding:
-        """Return a finding with its cause, unless it passes."""
+        """Add the cause to a finding, unless it passed or its cause is already known to be the user's program."""
         if finding.verdict is Verdict.PASS or (finding.cause and finding.cause.rule in PROGRAM_CAUSES):
             return finding
         try:
@@ -99,7 +102,8 @@ class Diagnostician:
         searches = []
         for symptom in symptoms:
             summary = Said(symptom.start_ns, "", _FINDING, finding.summary)
-            # What is logged while the faults are healed after the workload cannot have kept its clients waiting.
+            # Lines that were logged after the workload ended, while the faults were being healed, cannot
+            # explain why its clients waited.
             is_cut_off = (
                 symptom.kind in ("outage", "no-failover") and symptom.end_ns >= history.end_ns - _ROUNDING_NS
             )
@@ -142,7 +146,7 @@ class Diagnostician:
 
 @dataclass(frozen=True, slots=True)
 class _Search:
-    """The lines in which the cause of one symptom is looked for. kinds: see Diagnostician."""
+    """Searches log lines for the cause of one symptom. See ``Diagnostician`` for ``kinds`` and ``settings``."""
 
     symptom: Symptom
     lines: Sequence[Said]
@@ -151,7 +155,7 @@ class _Search:
     settings: Mapping[str, str]
 
     def proved(self, rule: CauseRule, remedy: str | None, history: History) -> Cause | None:
-        """Return the rule's cause if all its lines are there and none that rules it out."""
+        """Return the rule's cause if all its ``when`` patterns match and none of its ``unless`` patterns does."""
         values = {"node": self.symptom.node, "outcome": self.symptom.outcome}
         proof = []
         for pattern in rule.when:
@@ -175,9 +179,10 @@ class _Search:
         return found[0].at_ns if found else None
 
     def waited_s(self, rule: CauseRule) -> float:
-        """Return for how much of the symptom's time the rule's timer lines lasted.
+        """Return the longest time within the symptom's period for which one of the rule's timer lines lasted.
 
-        A fault that went on after an outage had ended is not what clients waited for.
+        A fault that continued after an outage had ended is ignored, because it is not what the clients waited
+        for.
         """
         symptom = self.symptom
         lines = [found[0] for pattern in rule.patterns if pattern.timer and (found := self._first(pattern))]
@@ -189,7 +194,11 @@ class _Search:
         return max(spans_ns, default=0) / NS_PER_S
 
     def _first(self, pattern: LinePattern) -> tuple[Said, re.Match[str]] | None:
-        """Return the first line of the symptom's time that a pattern matches, if any of them comes when it must."""
+        """Return the earliest line in the symptom's period that matches a pattern, with its regex match.
+
+        The result is None unless the matching lines also meet the pattern's ``at`` and ``lasting``
+        conditions.
+        """
         symptom = self.symptom
         names = (symptom.node, re.sub(r"\W", "_", symptom.node.lower()))
         matching = [
@@ -227,7 +236,7 @@ class _Search:
 
 
 def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> float:
-    """Return the length of a wait that is enough to fail a check."""
+    """Return the shortest wait that would fail the check by itself, or infinity if no wait would."""
     if symptom.kind == "no-failover":
         return 0.0
     slowed = definition_of(finding.name).slowed
@@ -240,7 +249,7 @@ def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> flo
 
 
 def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
-    """Yield the warnings and errors that first appear in a symptom's time, each text once, in time order."""
+    """Yield the warnings and errors that first appear in a symptom's period, in time order and without repeats."""
     known = set()
     for line in sorted(history.said, key=lambda line: line.at_ns):
         text = re.sub(r"\d+", "", line.text)
@@ -251,7 +260,7 @@ def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
 
 
 def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said]:
-    """Yield a line for each period in which all the nodes have one."""
+    """Yield one line for each period in which all the nodes were logging one of these lines."""
     for line in lines:
         current = [other for other in lines if other.at_ns <= line.at_ns <= other.last_ns]
         if {other.node for other in current} == nodes:
@@ -259,14 +268,14 @@ def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said
 
 
 def _is_lasting(lines: Sequence[Said], symptom: Symptom) -> bool:
-    """Whether lines and their repeats span a quarter of a symptom's time."""
+    """Return whether the lines and their repeats span at least a quarter of the symptom's period."""
     first_ns = max(min(line.at_ns for line in lines), symptom.start_ns)
     last_ns = min(max(max(line.at_ns, line.last_ns) for line in lines), symptom.end_ns)
     return 4 * (last_ns - first_ns) >= symptom.end_ns - symptom.start_ns
 
 
 def _in_time(line: Said, at: str, symptom: Symptom) -> bool:
-    """Whether a line, or one of its repeats, falls into the given part of a symptom's time."""
+    """Return whether a line, or the span of its repeats, overlaps the given part of the symptom's period."""
     start_ns, end_ns = symptom.start_ns, symptom.end_ns
     since_ns, until_ns = {
         "during": (start_ns - LEAD_NS, end_ns + TRAIL_NS),
@@ -289,7 +298,10 @@ def _quoted(lines: Iterable[Said], history: History) -> tuple[QuotedLine, ...]:
 
 
 def _fault_lines(history: History) -> Iterator[Said]:
-    """Yield a line for each target of each fault that took effect. It lasts until the fault is healed."""
+    """Yield a synthetic log line for each target of each fault, lasting until the fault ends.
+
+    Faults that are known to have had no effect are skipped.
+    """
     for fault in history.faults:
         if fault.effective is False:
             continue
@@ -299,7 +311,7 @@ def _fault_lines(history: History) -> Iterator[Said]:
 
 
 def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
-    """Yield a line for each error that operations got in a symptom's time."""
+    """Yield a synthetic log line for each distinct error that operations received in the symptom's period."""
     ops = history.ops
     ended = np.flatnonzero(
         (ops.error >= 0) & (ops.complete_ns >= symptom.start_ns) & (ops.complete_ns <= symptom.end_ns)
@@ -311,7 +323,7 @@ def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
 
 
 def _connection_lines(history: History, symptom: Symptom) -> Iterator[Said]:
-    """Yield a line for each error with which new connections were refused in a symptom's time."""
+    """Yield a synthetic log line for each distinct error that refused a new connection in the symptom's period."""
     moments_ns: dict[str, list[int]] = {}
     for attempt in history.connections:
         if attempt.outcome == "refused" and symptom.start_ns <= attempt.end_ns <= symptom.end_ns:
@@ -321,12 +333,12 @@ def _connection_lines(history: History, symptom: Symptom) -> Iterator[Said]:
 
 
 def _failover_progress(symptom: Symptom, history: History, logged_ns: Mapping[str, int | None]) -> Cause:
-    """Return a cause without a rule that names the step at which a failover stopped, or that took longest.
+    """Return a cause that names the step at which a failover stopped, or that took longest, for when no rule
+    matches.
 
     Args:
-        symptom: The time without writes, or without a new primary.
-        history: The run.
-        logged_ns: For each step that the manager logs, when it was completed, or None.
+        symptom: The period without writes, or without a new primary.
+        logged_ns: For each step that the manager logs, the time at which it was completed, or None.
     """
     old, outcome, facts = symptom.node, symptom.outcome, symptom.facts
     if symptom.kind not in ("outage", "no-failover") or not old:

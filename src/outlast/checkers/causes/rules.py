@@ -1,4 +1,4 @@
-"""The format of a ``causes.yaml``: which log lines, at which time and on which node, prove which cause."""
+"""The format of ``causes.yaml``. Each rule identifies a cause by which lines were logged, when and on which node."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SymptomKind = Literal[
     "restore",
     "change-stream",
 ]
-"""What went wrong, whichever check found it."""
+"""What went wrong, regardless of which check found it."""
 
 Fact = Literal[
     "primary-stayed",
@@ -32,27 +32,31 @@ Fact = Literal[
     "late-writes",
     "old-primary-returned",
 ]
-"""What the probes of the nodes show about the time of a finding; see ``symptoms.py``."""
+"""What the probes of the nodes showed during a finding's period. ``symptoms.py`` defines each fact."""
 
 
 @dataclass(frozen=True, slots=True)
 class LinePattern:
-    """Lines that a rule looks for.
+    """A pattern for the log lines that a rule searches for.
 
     Attributes:
-        log: The name of a log. Four are made by Outlast: ``fault`` (a fault's name and parameters, on each target),
-            ``client`` (the errors of operations, and of new connections if the finding is about them), ``processes``
-            (what PostgreSQL's processes wait for) and ``finding`` (the summary of the finding).
-        match: Searched for in the line. Its named groups can be used in the rule's sentences. A group named
-            ``node`` must match the subject, in whose name punctuation may be replaced by underscores. One
-            named ``setting_NAME`` must match the value of that setting.
-        node: Whose log it is. The subject is the node that the finding is about, or the primary when it began;
-            ``other`` is any other member, and ``monitor``, ``dcs`` and ``proxy`` are the members of that kind.
-            ``all-standbys`` requires the line on every standby at the same time.
-        at: When the line must appear: ``during`` the finding's time, at its ``start``, in its ``first-quarter``,
-            still in its ``second-half``, at its ``end``, or at any time ``until-end``.
-        lasting: Whether it must repeat, or the fault last, for a quarter of that time or more.
-        timer: Whether the time for which it repeats, or the fault lasts, counts as the rule's ``timer``.
+        log: The name of a log. Outlast generates four logs itself: ``fault`` (a fault's name and parameters,
+            on each target), ``client`` (the errors of operations, and of new connections if the finding is
+            about them), ``processes`` (what PostgreSQL's processes are waiting for) and ``finding`` (the
+            finding's summary).
+        match: The regular expression to search for in each line. The rule's sentences can use its named
+            groups. A group named ``node`` must match the subject's name, possibly with underscores in place
+            of punctuation. A group named ``setting_NAME`` must match the value of that setting.
+        node: Whose log to search. The ``subject`` is the node that the finding is about, or the primary at
+            the start of the finding's period. ``other`` is any other member, and ``monitor``, ``dcs`` and
+            ``proxy`` are the members of that kind. ``all-standbys`` requires the line on every standby at the
+            same time.
+        at: When the line must appear: ``during`` the finding's period, at its ``start``, in its
+            ``first-quarter``, in its ``second-half``, at its ``end``, or at any time up to its end
+            (``until-end``).
+        lasting: Whether the line must repeat, or the fault must last, for at least a quarter of the period.
+        timer: Whether the time for which the line repeats, or the fault lasts, counts as the rule's
+            ``timer``.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -67,9 +71,10 @@ class LinePattern:
 
 @dataclass(frozen=True, slots=True)
 class _Advice:
-    """One piece of a remedy. It is given if all patterns of ``settings`` match and none of ``unless`` does.
+    """One part of a remedy. It is shown if all patterns in ``settings`` match and none in ``unless`` does.
 
-    ``risk`` is how following it can lose data or cause downtime, or ``none``.
+    Attributes:
+        risk: How following the advice can lose data or cause downtime, or ``none``.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -82,29 +87,32 @@ class _Advice:
 
 @dataclass(frozen=True, slots=True)
 class CauseRule:
-    """One known cause.
+    """A rule that recognises one known cause.
 
     Attributes:
-        id: Its name in JSON.
-        explains: The symptoms that it can cause.
-        cause: One sentence. It may use ``{node}`` (the subject), ``{outcome}`` (who was primary in the end) and the
-            named groups of ``when``.
-        when: Lines that must all be there.
-        unless: Lines that rule the cause out.
-        quote: Further lines to show if they are there.
-        facts: At least one of these must hold.
-        settings: Patterns for settings, in lower case: keys of the cluster file, ``PROGRAM.NAME`` for the value that a
-            program ran with, ``version.PROGRAM``, ``count.KIND`` of members, and ``route``. An unset one is empty.
-            ``A|B`` is the first of two settings that has a value.
-        remedy: What is known to help: a text, or pieces of advice that depend on the settings.
-        changes: The settings that the remedy changes, each by the last part of its dotted name. The system's
-            ``remedies`` supplies their values for the run's cluster, and the cost.
-        permanent: An overloaded machine cannot produce this cause, so overload does not excuse the finding.
-        permanent_after_s: It is permanent only if the first line of ``when`` repeats for this long, because overload
-            can produce a shorter wait.
-        fallback: It is tried only after all other rules, because it fits most incidents of its kind.
-        timer: The seconds that the cause makes clients wait on any machine, as a sum of products of settings and
-            numbers. The cause is permanent if this alone uses up the limit.
+        id: The rule's name in JSON output.
+        explains: The symptoms that this cause can produce.
+        cause: The cause in one sentence. It may use ``{node}`` (the subject), ``{outcome}`` (a clause about
+            which node ended up as the primary) and the named groups of ``when``.
+        when: Patterns that must all match.
+        unless: Patterns that rule the cause out if any of them matches.
+        quote: Patterns for further lines to show if they are present.
+        facts: If any are listed, at least one must hold.
+        settings: Patterns that settings must match, in lower case. A key is a key of the cluster file,
+            ``PROGRAM.NAME`` for the value that a program ran with, ``version.PROGRAM``, ``count.KIND`` for a
+            number of members, or ``route``. An unset setting is the empty string. ``A|B`` selects the first
+            of two settings that has a value.
+        remedy: What is known to help, either as text or as pieces of advice that depend on the settings.
+        permanent: True if an overloaded machine cannot produce this cause, so the finding is not attributed
+            to overload.
+        permanent_after_s: The cause is permanent only if the first line of ``when`` repeats for this long,
+            because overload can produce a shorter wait.
+        fallback: Whether the rule is tried only after all others, because it matches most incidents of its
+            kind.
+        changes: The settings that the remedy changes, each given as the last part of its dotted name. The
+            system's ``remedies`` supplies their values for the run's cluster, and the cost.
+        timer: How many seconds this cause makes clients wait on any machine, as a sum of products of settings
+            and numbers. The cause is permanent if this alone reaches the limit.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -126,18 +134,18 @@ class CauseRule:
 
     @property
     def patterns(self) -> tuple[LinePattern, ...]:
-        """All lines that it looks for."""
+        """All the line patterns that the rule uses."""
         return (*self.when, *self.unless, *self.quote)
 
 
 @dataclass(frozen=True, slots=True)
 class CauseFile:
-    """A ``causes.yaml``.
+    """The contents of a ``causes.yaml``.
 
     Attributes:
-        remedies: By rule id, this system's own advice for a rule of another file.
-        changes: By rule id, the ``changes`` of all rules with that id, in whichever file.
-        steps: The line that shows that a step of a failover was completed.
+        remedies: This system's own advice for rules from other files, by rule ID.
+        changes: The ``changes`` for each rule ID. They apply to all rules with that ID, in any file.
+        steps: For each step of a failover, the log line that shows that it was completed.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}

@@ -1,4 +1,4 @@
-"""What a finding is about: the kind of symptom, its time, its node, and what the probes saw in that time."""
+"""Derives symptoms from a finding: what went wrong, when, on which node, and what the probes saw at the time."""
 
 from __future__ import annotations
 
@@ -20,23 +20,27 @@ from outlast.history.op import NEVER, Outcome
 from outlast.units import NS_PER_S
 
 PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
-"""A probe notices within this time that a server has stopped answering."""
+"""The longest time that a probe takes to notice that a server has stopped responding."""
 SLOW_ROUTE_NS: Final = 2 * NS_PER_S
-"""Clients that need longer than this, and a third of the outage, to find a working primary were held up on the way."""
+"""The minimum time that clients must take to reach a working primary for the route to count as slow.
+
+If the outage ended, that time must also be at least a third of the outage.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Symptom:
-    """What a rule must fit.
+    """A problem that cause rules are matched against.
 
     Attributes:
         kind: What went wrong.
-        node: The subject: the node that the finding is about, or the primary when it began. "" if there is none.
-        start_ns: When it began.
+        node: The subject, which is the node that the finding is about or the primary at ``start_ns``. It is
+            "" if there is none.
+        start_ns: When the problem began.
         end_ns: When it ended.
-        facts: What the probes saw in that time.
-        outcome: Who was primary in the end, as a clause.
-        serving_ns: When a node was promoted or the primary came back; 0 if neither happened.
+        facts: What the probes saw in that period.
+        outcome: A clause about which node ended up as the primary.
+        serving_ns: When a node was promoted or the primary came back, or 0 if neither happened.
     """
 
     kind: SymptomKind
@@ -65,7 +69,7 @@ def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
 
 
 def first_fault_ns(history: History) -> int:
-    """Return when the first fault began; without one, when the load did."""
+    """Return when the first fault began, or when the workload started if there was no fault."""
     return min((fault.started_ns for fault in history.faults), default=history.start_ns)
 
 
@@ -80,13 +84,13 @@ def _kind(finding: Finding) -> SymptomKind | None:
 
 
 def _moment(finding: Finding, key: str, history: History) -> int | None:
-    """Return a time that the first piece of evidence gives in seconds into the load."""
+    """Return a time from the details of the finding's first evidence, converted to monotonic nanoseconds, or None."""
     seconds = finding.evidence[0].details.get(key) if finding.evidence else None
     return history.start_ns + int(seconds * NS_PER_S) if isinstance(seconds, int | float) else None
 
 
 def _named_window(finding: Finding, history: History) -> tuple[int, int] | None:
-    """Return the period that the first piece of evidence gives: that of an outage, a stale read or a fault."""
+    """Return the period of an outage, a stale read or a fault from the finding's first evidence, or None."""
     for first, last in (("from_s", "until_s"), ("start_s", "end_s")):
         start_ns, end_ns = _moment(finding, first, history), _moment(finding, last, history)
         if start_ns is not None:
@@ -95,7 +99,11 @@ def _named_window(finding: Finding, history: History) -> tuple[int, int] | None:
 
 
 def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None:
-    """Return the time that a finding names, else the gap between acknowledgements that accounts for it."""
+    """Return the period that a finding names, or else the longest gap between acknowledgements.
+
+    The result is None if that gap is shorter than a second or accounts for less than half of the failed
+    operations.
+    """
     if (named := _named_window(finding, history)) is not None:
         return named
     ops = history.ops
@@ -109,10 +117,10 @@ def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None
     failed_ns = ops.invoke_ns[counted] if counted else ops.invoke_ns[~acked]
     in_gap = int(np.count_nonzero((failed_ns >= start_ns) & (failed_ns <= end_ns)))
     if len({fault.fault for fault in history.faults}) == 1:
-        # One fault that repeats, such as a crash loop, causes several gaps, and the longest stands for all.
+        # A fault that repeats, such as a crash loop, causes several gaps. The longest represents all of them.
         gaps = np.clip(np.searchsorted(moments, failed_ns) - 1, 0, len(moments) - 2)
         in_gap = max(in_gap, int(np.count_nonzero(np.diff(moments)[gaps] >= NS_PER_S)))
-    # Failures that are spread over the run have another cause than its longest gap.
+    # If the failures are spread over the run, the longest gap is not their cause.
     return (start_ns, end_ns) if 2 * in_gap >= len(failed_ns) and end_ns - start_ns >= NS_PER_S else None
 
 
@@ -123,12 +131,18 @@ def _probes(history: History) -> list[NodeObservation]:
 def _about_primary(
     kind: SymptomKind, history: History, start_ns: int, end_ns: int, *, has_ended: bool = True
 ) -> Symptom:
-    """Return a symptom whose subject is the primary at start_ns, with what became of it until end_ns.
+    """Return a symptom whose subject is the primary at ``start_ns``, with what happened to it until ``end_ns``.
 
-    Facts: ``primary-stayed``, it answered as primary throughout; ``same-primary``, it came back; ``new-primary``,
-    another node was promoted; ``no-primary``, neither; ``slow-route``, clients were slow to reach the one that came
-    back or was promoted; ``clients-hung``, an operation from before then was still open halfway through that delay;
-    ``takeover``, another node was promoted and clients reached it promptly.
+    The possible facts are:
+
+    - ``primary-stayed``: It responded as the primary throughout, apart from brief gaps.
+    - ``same-primary``: It went down and came back as the primary.
+    - ``new-primary``: Another node was promoted.
+    - ``no-primary``: It did not come back, and no other node was promoted.
+    - ``slow-route``: Clients were slow to reach the node that came back or was promoted.
+    - ``clients-hung``: An operation that was sent before that node was ready was still in flight halfway
+      through that delay.
+    - ``takeover``: Another node was promoted, and clients reached it promptly.
     """
     probes = _probes(history)
     earlier = [seen for seen in probes if seen.at_ns <= start_ns and seen.role == "primary"]
@@ -183,7 +197,10 @@ def _about_primary(
 
 
 def _missed_a_probe(own: list[NodeObservation], start_ns: int, end_ns: int) -> bool:
-    """Whether a primary was silent only briefly, and not when the symptom began, as happens on a busy machine."""
+    """Return whether a primary only missed a few probes, as happens on a busy machine.
+
+    It must have been unresponsive for less than a fifth of the symptom's period, and not at its start.
+    """
     silences = [(seen.at_ns, after.at_ns) for seen, after in pairwise(own) if not seen.role]
     return (
         all(seen.role in ("primary", "") for seen in own)
@@ -194,7 +211,11 @@ def _missed_a_probe(own: list[NodeObservation], start_ns: int, end_ns: int) -> b
 
 
 def _unwanted_failovers(finding: Finding, history: History) -> list[Symptom]:
-    """Return the time before the first promotion that a finding objects to, from the last write of the old primary."""
+    """Return a symptom for the first promotion that a finding objects to.
+
+    Its period ends with the promotion. It starts with the last fault before it or, if there was none, with
+    the first sample of a primary.
+    """
     named = _named_nodes(finding, history)
     primaries = [seen for seen in _probes(history) if seen.role == "primary"]
     later = (seen for seen in primaries if seen.timeline > primaries[0].timeline)
@@ -207,7 +228,7 @@ def _unwanted_failovers(finding: Finding, history: History) -> list[Symptom]:
 
 
 def _named_nodes(finding: Finding, history: History) -> list[str]:
-    """Return the nodes that a finding's evidence names, else those in its summary."""
+    """Return the nodes that a finding's evidence names, or else those that its summary names."""
     nodes = list(dict.fromkeys(seen.node for seen in _probes(history)))
     named = {str(piece.details.get("node")) for piece in finding.evidence}
     named |= {history.ops.node_name(index) or "" for piece in finding.evidence for index in piece.ops}
@@ -216,9 +237,10 @@ def _named_nodes(finding: Finding, history: History) -> list[str]:
 
 
 def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History) -> Symptom:
-    """Return the time in which a node should have been following: what held it back before that is not the cause.
+    """Return a symptom for the period in which a node should have been following the primary.
 
-    Fact of a stale read: ``standby``, the node had been nothing else until then.
+    Whatever held the node back before that period is not the cause. For stale reads, the fact ``standby``
+    means that the node had been a standby in every sample until then.
     """
     start_ns = first_fault_ns(history)
     if kind == "stale-reads" or finding.name == "replay_lag":
@@ -237,10 +259,14 @@ def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History
 
 
 def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list[Symptom]:
-    """Return the time from the fault before the first offending write until the next promotion or that write.
+    """Return a symptom for lost writes or split brain, based on the first offending write.
 
-    Facts: ``late-writes``, the node acknowledged writes after another was promoted; ``old-primary-returned``, a primary
-    took the leader lock although a newer timeline had begun, and the write was made on one of these two timelines.
+    Its period starts with the fault that was active at the time, and ends with the write or the next
+    promotion, whichever is later. Two facts are added to those of ``_about_primary``:
+
+    - ``late-writes``: The node acknowledged writes after another node was promoted.
+    - ``old-primary-returned``: A primary took the leader lock although a newer timeline had begun, and the
+      write was made on one of these two timelines.
     """
     ops = history.ops
     offending = [piece.ops[0] for piece in finding.evidence if piece.ops]
@@ -269,7 +295,7 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
 
 
 def _returns_of_old_primaries(history: History) -> Iterator[tuple[int, int, int]]:
-    """Yield the old timeline, the newest one and the time whenever an outdated primary held the leader lock."""
+    """Yield (old timeline, newest timeline, time) each time a primary on an old timeline took the leader lock."""
     newest, holder, is_stale = 0, "", False
     led: dict[str, int] = {}
     for seen in sorted(history.observations, key=lambda seen: seen.at_ns):

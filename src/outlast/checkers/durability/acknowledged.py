@@ -1,4 +1,4 @@
-"""A run in which nothing was acknowledged proves nothing, whatever else its checkers say."""
+"""Checks that some operation was acknowledged. Otherwise the run proves nothing, whatever the other checks report."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from outlast.history.op import Outcome
 
 @dataclass(frozen=True, slots=True)
 class Acknowledged:
-    """Counts what was acknowledged, by function and node."""
+    """Counts the acknowledged operations, by function and by node."""
 
     name: ClassVar[str] = "acknowledged"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of acknowledged ops as value; ``invalid`` when there is none. O(n)."""
+        """Count the acknowledged operations. The verdict is ``invalid`` if there are none. O(n)."""
         ops = history.ops
         ok = ops.outcome_is(Outcome.OK)
         if not ok.any():

@@ -1,18 +1,20 @@
-"""Why an acknowledged write is gone, and where its row still lies, as far as a history can tell.
+"""Determines from the history why an acknowledged write was lost, and whether any node still has it.
 
-    sync-wait-cancelled     the server warned that the commit was local only, and reported success
-    synchronous_commit-off  it is off, or local: a standby was there to be waited for, and no commit waited
-    unflushed               synchronous_commit was off, and a fault hit the server before it had written its WAL
-    async                   no standby was to be waited for
-    fsync-off               nothing was synced to the disks, and some of them lost their power after it
-    before-sync             fsync was on, no timeline says where it went, and every node lost its power after it
-    rewound                 the survivors' timeline had branched off before it, and none of the above was seen
-    removed                 its timeline survived: something took the row away
-    unknown                 what the server waited for was not seen, or which timeline it served
+The possible causes are:
 
-What a primary waits for is observed during the run (``NodeObservation.durability``), about ten times a second, so an
-ack within a tenth of a second of a change of that setting may be put down to the setting before. A client's own
-``SET synchronous_commit`` is not seen.
+    sync-wait-cancelled     The server reported success, with a warning that the commit was only local.
+    synchronous_commit-off  synchronous_commit was off or local, so the commit did not wait for a standby.
+    unflushed               synchronous_commit was off, and a fault hit the server before it flushed its WAL.
+    async                   No synchronous standby was configured.
+    fsync-off               fsync was off, and a node lost power after the commit.
+    before-sync             fsync was on, no timeline explains the loss, and all nodes then lost power.
+    rewound                 The surviving timeline forked before the commit, and none of the above applies.
+    removed                 The commit's timeline survived, so something else removed the row.
+    unknown                 The server's replication mode or its timeline was not observed.
+
+The primary's replication mode (``NodeObservation.durability``) is sampled about ten times a second. An ack
+within 0.1 s of a change may therefore be attributed to the previous mode. A client's own ``SET
+synchronous_commit`` is not detected.
 """
 
 from __future__ import annotations
@@ -39,16 +41,16 @@ CAUSES: Final = {
     "removed": "no failover discarded the commit, so the row was deleted later or did not survive a restart",
     "unknown": "the server's replication mode or its timeline at that time is unknown",
 }
-"""Each cause, as a sentence's end."""
+"""The explanation of each cause, worded as a clause for evidence messages."""
 
 _ANY: Final = ""
-"""Whichever node was seen to take writes."""
+"""The key under which the samples of all primaries are stored, for operations whose node is unknown."""
 
 _BY_DURABILITY: Final = {"off": "synchronous_commit-off", "local": "synchronous_commit-off", "async": "async"}
 
 
 class LostCause:
-    """Tells the causes of one history's losses. workload: whose final read."""
+    """Determines the causes of the lost writes of one workload in a history."""
 
     def __init__(self, history: History, workload: str) -> None:
         self._history = history
@@ -63,7 +65,7 @@ class LostCause:
         self._power_lost_ns = max((one.at_ns for one in history.faults if one.fault == POWER_LOSS), default=0)
 
     def of(self, op: int) -> str:
-        """Return the cause, one of CAUSES, of the loss of op number op."""
+        """Return why the operation at this index was lost, as a key of ``CAUSES``."""
         ops = self._history.ops
         if ops.outcome[op] == int(Outcome.LOCAL):
             return "sync-wait-cancelled"
@@ -81,7 +83,7 @@ class LostCause:
         return waited or ("rewound" if branched else "unknown")
 
     def _is_hit_after(self, op: int) -> bool:
-        """Whether a fault was injected, after an op's end, into the node that served it."""
+        """Return whether a fault hit the node that served an operation, after the operation completed."""
         ops = self._history.ops
         return any(
             ops.node_name(op) in one.targets and one.at_ns >= int(ops.complete_ns[op])
@@ -89,7 +91,7 @@ class LostCause:
         )
 
     def _all_lost_power(self, op: int) -> bool:
-        """Whether all nodes that were seen lost their power at once, with what was not synced, after an op's end."""
+        """Return whether a single fault cut the power of all observed nodes after an operation completed."""
         nodes = {seen.node for seen in self._history.observations if seen.source == "node"}
         ended_ns = int(self._history.ops.complete_ns[op])
         return bool(nodes) and any(
@@ -98,28 +100,34 @@ class LostCause:
         )
 
     def _served(self, op: int) -> NodeObservation | None:
-        """Return what the node that served an op showed by then; for an unknown node, whoever took writes."""
+        """Return the last sample of the node that served an operation, up to the operation's completion.
+
+        If the node is unknown, return the last sample of any primary.
+        """
         ops = self._history.ops
         times, values = self._durability.get(ops.node_name(op) or _ANY, ([], []))
         place = bisect_right(times, int(ops.complete_ns[op])) - 1
         return values[place] if place >= 0 else None
 
     def counted(self, ops: Iterable[int]) -> str:
-        """Return the causes of many losses in words: ``async (12), rewound (1)``."""
+        """Return how many of these operations were lost to each cause, such as ``async (12), rewound (1)``."""
         counts = Counter(self.of(op) for op in ops)
         return ", ".join(f"{cause} ({count:,})" for cause, count in counts.most_common())
 
     def branched_before(self, op: int) -> tuple[int, int] | None:
-        """Return the (timeline, LSN) at which the survivors left an op's timeline, if that is before the op."""
+        """Return the (timeline, LSN) at which the surviving history forked from an operation's timeline.
+
+        The result is None unless the fork came before the operation.
+        """
         timeline, lsn = int(self._history.ops.timeline[op]), int(self._history.ops.lsn[op])
         starts = sorted(self._history.final.timeline_starts) if self._history.final is not None else []
         left = next((start for start in starts if start[0] > timeline > 0), None)
         return left if left is not None and left[1] < lsn else None
 
     def _survived(self, op: int) -> bool:
-        """Whether the op's timeline is, up to the op, part of the survivors' history.
+        """Return whether an operation's timeline is the surviving timeline or one of its recorded ancestors.
 
-        A client that knows no timeline is no evidence of one.
+        The result is False if the client did not record a timeline.
         """
         final, timeline = self._history.final, int(self._history.ops.timeline[op])
         if final is None or timeline == 0:
@@ -127,7 +135,7 @@ class LostCause:
         return timeline in {final.timeline, *(start[0] for start in final.timeline_starts)}
 
     def where(self, op: int) -> str:
-        """Return, as a clause, where the row of a lost write still lies."""
+        """Return a clause that states which nodes, if any, still have the row of a lost write."""
         ops, final = self._history.ops, self._history.final
         node = ops.node_name(op)
         assert final is not None

@@ -1,4 +1,4 @@
-"""Lost writes: what was acknowledged and is gone, and what is there and should not be."""
+"""Checks for data loss (RPO), and for rows that are present but should not be."""
 
 from __future__ import annotations
 
@@ -30,15 +30,20 @@ from outlast.units import format_lsn
 
 @dataclass(frozen=True, slots=True)
 class LostWrites:
-    """Compares a workload of unique values with the final read.
+    """Compares the writes of a workload with unique values against the final read.
 
-    Anomalies: ``lost``, acknowledged and missing, held to the limit; ``local_lost``, reported as committed
-    locally with a warning and missing, which is told but fails only above local_limit when that is given.
-    Always a failure: ``failed_but_present``, certainly refused and yet there; ``phantom``, written by nobody;
-    ``duplicate``, a value more often than it was tried.
+    The anomalies are:
 
-    A value that was tried several times has as many rows as tries were acknowledged, at least, and as did not certainly
-    fail, at most. What was acknowledged after the final read had begun is not judged.
+    - ``lost``: The write was acknowledged and is missing. The check fails above ``limit``.
+    - ``local_lost``: The write was committed only locally, with a warning, and is missing. This is reported,
+      but fails the check only if ``local_limit`` is set and exceeded.
+    - ``failed_but_present``: The write definitely failed, but is present.
+    - ``phantom``: The value is present, but no client wrote it.
+    - ``duplicate``: The value is present more often than it was attempted.
+
+    The last three always fail the check. A value that was attempted several times must have at least one row
+    for each acknowledged attempt, and at most one for each attempt that did not definitely fail. A write that
+    was acknowledged after the final read began does not count as lost.
 
     Source: Jepsen checker.clj, set.
     """
@@ -50,9 +55,9 @@ class LostWrites:
     name: ClassVar[str] = "lost_writes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of lost acknowledged writes as value. O(n log n) time, O(n) memory.
+        """Count the lost writes. O(n log n) time, O(n) memory.
 
-        INVALID when nothing was acknowledged, UNKNOWN without a final read.
+        The verdict is ``invalid`` if nothing was acknowledged, and ``unknown`` if there is no final read.
         """
         values = final_values(history, self.workload)
         acked = acks_of(history, self.workload)
@@ -67,7 +72,8 @@ class LostWrites:
         present = found_in(values, ops.value)
         lost = _lost(history, acked, values)
         local_lost = np.flatnonzero(writes & ops.outcome_is(Outcome.LOCAL) & ~present)
-        # One value may be tried several times: each try that did not certainly fail may have left a row.
+        # A value may be attempted several times, and each attempt that did not definitely fail may have left
+        # a row.
         tried = np.sort(ops.value[writes & ~failed_ops])
         refused = np.flatnonzero(writes & failed_ops & present & ~found_in(tried, ops.value))
         phantoms = values[~found_in(np.sort(ops.value[writes]), values)]
@@ -116,30 +122,32 @@ class LostWrites:
 
 
 def _counted(values: I64, wanted: I64) -> I64:
-    """Return how often each of the wanted values is in values (sorted)."""
+    """Return how often each wanted value occurs in ``values``, which must be sorted."""
     return np.searchsorted(values, wanted, side="right") - np.searchsorted(values, wanted, side="left")
 
 
 def _lost(history: History, acked: Mask, values: I64) -> I64:
-    """Return the acks, of those told before the final read, that have no row: of a value with fewer rows than acks the
-    later ones."""
+    """Return the indices of the writes that were acknowledged before the final read and are missing from it.
+
+    If a value has fewer rows than acks, its later writes count as the lost ones.
+    """
     ops, final = history.ops, history.final
     assert final is not None
     acks = np.flatnonzero(acked & ((ops.complete_ns <= final.at_ns) | (final.at_ns == 0)))
     acks = acks[np.lexsort((acks, ops.value[acks]))]
     told = ops.value[acks]
-    place = np.arange(len(acks)) - np.searchsorted(told, told)  # among the acks of its value
+    place = np.arange(len(acks)) - np.searchsorted(told, told)  # The rank among the acks of the same value.
     return np.sort(acks[place >= _counted(values, told)])
 
 
 def _beyond(values: I64, tried: I64) -> I64:
-    """Return the values, of those there several times, that are there more often than they were tried."""
+    """Return the surplus copies of values that are present more than once and more often than they were attempted."""
     place = np.arange(len(values)) - np.searchsorted(values, values)
     return values[(place > 0) & (place >= _counted(tried, values))]
 
 
 def _acked_between(history: History, lost: I64) -> tuple[float, float]:
-    """Return when the first and the last of the lost writes were acknowledged, in seconds into the load."""
+    """Return when the first and last lost writes were acknowledged, in seconds since the workload started."""
     acked_ns = history.ops.complete_ns[lost]
     return seconds_in(history, int(acked_ns.min())), seconds_in(history, int(acked_ns.max()))
 
@@ -175,7 +183,12 @@ def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cau
 
 
 def _evidence(history: History, indices: I64, cause: LostCause | None, what: str) -> list[Evidence]:
-    """Return evidence on some ops; a place in what is filled with who served the op. cause: of lost ones."""
+    """Return evidence for the first ``EVIDENCE_MAX`` of these operations.
+
+    Args:
+        cause: Explains each loss. It is None if the operations are not lost writes.
+        what: The end of the message. A ``{}`` in it is replaced by where and when the operation was served.
+    """
     evidence = []
     for index in indices[:EVIDENCE_MAX].tolist():
         details = details_of(history, index)
@@ -193,9 +206,10 @@ def _evidence(history: History, indices: I64, cause: LostCause | None, what: str
 
 
 def _row(history: History, index: int, details: dict[str, JSON]) -> str:
-    """Return what a write's row is called in its table, and note its id in details where that is not its value.
+    """Return how messages refer to a write's row, and add the row's ID to ``details`` if the payload has one.
 
-    A workload that names its rows offers ``row_name``, and begins the payload of a write with the id of the row.
+    A workload that names its rows provides ``row_name``, and starts the payload of each write with the row's
+    ID.
     """
     ops = history.ops
     if (row_name := workload_member(ops.f_names[int(ops.f[index])], "row_name")) is None:
@@ -209,7 +223,7 @@ def _row(history: History, index: int, details: dict[str, JSON]) -> str:
 
 
 def _value_evidence(workload: str, values: I64, what: str) -> list[Evidence]:
-    """Return evidence on values of the final read."""
+    """Return evidence for unexpected values in the final read."""
     evidence = []
     for value in values[:EVIDENCE_MAX].tolist():
         if value == NOT_OURS:

@@ -1,4 +1,4 @@
-"""Replicas equal: at the end every node holds the same."""
+"""Checks that every node has the same data at the end of the run."""
 
 from __future__ import annotations
 
@@ -17,17 +17,21 @@ from outlast.units import format_lsn
 class ReplicasEqual:
     """Compares the content hash of every table on every node with the primary's.
 
-    Anomalies: ``missing``, nodes that did not come back or did not catch up; ``behind``, nodes read before
-    they had replayed the primary's last LSN; ``different``, tables that differ on a node.
+    The anomalies are:
+
+    - ``missing``: A node did not come back or did not catch up.
+    - ``behind``: A node was read before it had replayed the primary's last LSN.
+    - ``different``: A table on a node differs from the primary's.
     """
 
     name: ClassVar[str] = "replicas_equal"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return whether all are equal as value. O(nodes · tables).
+        """Report whether all nodes have the same data. O(nodes · tables).
 
-        UNKNOWN without a final read, INVALID with fewer than two nodes, without any table that one of them has, or when
-        nothing was acknowledged. A node whose fault is never healed is compared only if it was read.
+        The verdict is ``unknown`` without a final read. It is ``invalid`` if the cluster has a single node or
+        no tables, or if nothing was acknowledged. A node that is not expected back is compared only if it was
+        read.
         """
         final = history.final
         if final is None:
@@ -99,7 +103,11 @@ def _observed(history: History, final: FinalRead) -> set[str]:
 
 
 def _absent(history: History, final: FinalRead) -> list[str]:
-    """Return the nodes that should have been read and were not: named as missing, the primary, or seen in the run."""
+    """Return the nodes that should have been read but were not.
+
+    These are the nodes that the final read lists as missing, and any other unread node that is the primary or
+    was observed during the run and is expected back.
+    """
     seen = _observed(history, final) - excused_nodes(history.faults)
     read = {content.node for content in final.contents}
     return [*final.missing, *sorted((seen | {final.primary}) - read - set(final.missing))]
@@ -122,7 +130,7 @@ def _table_size(rows: int | None) -> str:
 
 
 def _differences(final: FinalRead) -> list[Evidence]:
-    """Return one piece of evidence for each table of a node that is not as on the primary."""
+    """Return one piece of evidence for each table on each node that differs from the primary's."""
     if not final.contents:
         return []
     reference = next((c for c in final.contents if c.node == final.primary), final.contents[0])

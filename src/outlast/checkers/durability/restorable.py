@@ -1,4 +1,4 @@
-"""Restorable: what backup and archive bring back is what was acknowledged by then, and nothing of later."""
+"""Checks that a restore contains every write acknowledged before its recovery target, and none sent after it."""
 
 from __future__ import annotations
 
@@ -25,17 +25,24 @@ from outlast.units import format_lsn
 
 @dataclass(frozen=True, slots=True)
 class Restorable:
-    """Compares a workload of unique values with a server that was restored from the backups.
+    """Compares the writes of a workload with unique values against a server restored from backup.
 
-    Restored to an instant, the server must hold every write that was acknowledged before it and none that was sent
-    after it: what was open then may be there or not. Restored to the archive's end, every acknowledged write.
+    After a point-in-time recovery, the server must have every write that was acknowledged before the target
+    time, and none that was sent after it. A write that was in flight at that time may be present or absent.
+    After a recovery to the end of the archive, the server must have every acknowledged write.
 
-    Anomalies: ``lost``, acknowledged before the instant and missing; ``later``, sent after it and there;
-    ``failed_but_present``, certainly refused and there; ``phantom``, written by nobody; ``duplicate``.
+    The anomalies are:
 
-    A commit's time is taken before its record is written, so records may lie in the WAL a little out of their order in
-    time. That is harmless here: recovery to an instant stops at the first commit that is later, and whatever lies
-    behind it was acknowledged after the instant too. Source: PostgreSQL manual, recovery_target_time.
+    - ``lost``: The write was acknowledged before the target and is missing.
+    - ``later``: The write was sent after the target and is present.
+    - ``failed_but_present``: The write definitely failed, but is present.
+    - ``phantom``: The value is present, but no client wrote it.
+    - ``duplicate``: The value is present more than once.
+
+    A commit's timestamp is taken before its record is written, so the WAL can be slightly out of timestamp
+    order. That is harmless here. Recovery stops at the first commit that is later than the target, and every
+    commit after that one in the WAL was also acknowledged after the target. Source: PostgreSQL manual,
+    recovery_target_time.
     """
 
     workload: str = "append"
@@ -43,9 +50,10 @@ class Restorable:
     name: ClassVar[str] = "restorable"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of lost writes as value. O(n log n) time, O(n) memory.
+        """Count the writes that are missing from the restored server. O(n log n) time, O(n) memory.
 
-        UNKNOWN when nothing was restored or read, INVALID when nothing had been acknowledged by then.
+        The verdict is ``unknown`` if no restore was attempted or no data was read, and ``invalid`` if nothing
+        was acknowledged before the recovery target.
         """
         read = history.restored
         if read is None:

@@ -1,4 +1,4 @@
-"""Split brain: two nodes that both acknowledge writes."""
+"""Checks for split brain, in which two nodes both acknowledge writes."""
 
 from __future__ import annotations
 
@@ -24,22 +24,27 @@ from outlast.history.wording import plural, rounded_seconds
 from outlast.units import NS_PER_S
 
 _PAUSE_NS: Final = 2 * NS_PER_S
-"""A node whose acknowledgements are no further apart counts as accepting writes in between."""
+"""A node is considered to accept writes continuously if its acknowledgements are at most this far apart."""
 _CONCURRENT: Final = "concurrent"
-"""The detail that records whether the writes of two nodes overlapped in time. Runs of older releases lack it."""
+"""The key in the evidence details for whether two nodes' writes overlapped in time. Older releases did not set it."""
 
 
 @dataclass(frozen=True, slots=True)
 class SplitBrain:
-    """Looks for writes that a node on an older timeline acknowledged when a newer one already did.
+    """Detects writes that were acknowledged by a replaced primary, or by two nodes on the same timeline.
 
-    Anomalies: ``two_writers``, acks on an older timeline of ops invoked after an ack had completed on a newer
-    one (strictly after: an op that was open meanwhile may have been done before); ``same_timeline``,
-    timelines on which more than one node acknowledged: a copy was opened for writing without a promotion;
-    ``between``, acks that name no timeline, by a node between two acks of another on one timeline: whatever their
-    own timeline was, one of the two nodes was the second writer.
+    The anomalies are:
 
-    A commit that its client was told of with the warning that it is local only is an ack here: the node took a write.
+    - ``two_writers``: A late ack, which is a write that was acknowledged on an older timeline although it was
+      sent after a newer timeline had acknowledged one. A write that was already in flight does not count,
+      because it may have committed first.
+    - ``same_timeline``: More than one node acknowledged writes on the same timeline, so a copy was opened for
+      writing without a promotion.
+    - ``between``: An ack has no timeline, and lies between two acks from another node on a single timeline.
+      Whichever timeline it was on, one of the two nodes was a second writer.
+
+    A commit that came with the warning that it is only local counts as an ack here, because the node accepted
+    the write.
     """
 
     workload: str = "append"
@@ -48,12 +53,14 @@ class SplitBrain:
     name: ClassVar[str] = "split_brain"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return two_writers_s as value: for each older timeline and node the time from the first such op's
-        invocation to the last one's ack, and for each timeline the time in which several nodes acknowledged
-        on it; what overlaps is counted once.
+        """Report the duration of the split brain, ``two_writers_s``. O(n · timelines) time, O(n) memory.
 
-        O(n · timelines) time, O(n) memory. INVALID when nothing was acknowledged, UNKNOWN when an ack names no
-        timeline and nothing else shows two writers.
+        The duration is the length of the union of two kinds of period. For each node and older timeline, one
+        period runs from the invocation of its first late write to its last late ack. The others are the
+        periods in which several nodes acknowledged writes on one timeline.
+
+        The verdict is ``invalid`` if nothing was acknowledged. It is ``unknown`` if an ack has no timeline
+        and nothing else fails the check.
         """
         ops = history.ops
         if not acks_of(history, self.workload).any():
@@ -75,7 +82,7 @@ class SplitBrain:
         value = _covered_ns(spans) / NS_PER_S
         between = _between(history, acks, unnamed)
         counts = {"two_writers": len(late), "same_timeline": len(shared), "between": len(between)}
-        # A write takes no time at all where a clock is coarse: one too many is one too many.
+        # With a coarse clock, a write can appear to take no time, so any late ack violates a limit of 0.
         failed = value > self.limit or shared or between or (len(late) and not self.limit)
         evidence = [Evidence(message, ops_) for message, ops_ in (*shared, *between[:EVIDENCE_MAX])]
         for index, other in zip(late[:EVIDENCE_MAX].tolist(), newer[:EVIDENCE_MAX].tolist(), strict=True):
@@ -104,7 +111,10 @@ class SplitBrain:
 
 @dataclass(frozen=True, slots=True)
 class TwoWriters:
-    """A node that went on acknowledging on an old timeline: from its first late invocation to its last late ack."""
+    """A period in which a node kept acknowledging writes on an old timeline.
+
+    It runs from the invocation of the node's first late write to its last late ack.
+    """
 
     node: str
     timeline: int
@@ -114,7 +124,7 @@ class TwoWriters:
 
 
 def two_writers(history: History, workload: str = "append") -> tuple[TwoWriters, ...]:
-    """Return the spans in which an older timeline acknowledged beside a newer one. O(n · timelines)."""
+    """Return the periods in which an older timeline acknowledged writes after a newer one had. O(n · timelines)."""
     ops = history.ops
     acks = np.flatnonzero(_taken(history, workload) & (ops.timeline > 0))
     if not len(acks):
@@ -132,14 +142,15 @@ def two_writers(history: History, workload: str = "append") -> tuple[TwoWriters,
 
 
 def _taken(history: History, workload: str) -> Mask:
-    """Return the mask of writes that a node told its client it had committed, with or without a warning."""
+    """Return the mask of the writes that a node reported as committed, with or without a warning."""
     return acks_of(history, workload) | (writes_of(history, workload) & history.ops.outcome_is(Outcome.LOCAL))
 
 
 def _between(history: History, acks: I64, unnamed: I64) -> list[tuple[str, tuple[int, ...]]]:
-    """Return the acks without a timeline that lie strictly between two acks of another node on one timeline.
+    """Describe the acks without a timeline that lie strictly between two acks from another node on one timeline.
 
-    On that timeline it would be shared; on an older one the ack came late, on a newer one the other node's did.
+    Such an ack always shows split brain. If it was on the same timeline, two nodes shared that timeline. If
+    it was on an older one, it was late. If it was on a newer one, the other node's second ack was late.
     """
     ops = history.ops
     unnamed = unnamed[ops.node[unnamed] >= 0]
@@ -163,7 +174,7 @@ def _between(history: History, acks: I64, unnamed: I64) -> list[tuple[str, tuple
 
 
 def _is_concurrent(history: History, acks: I64, late: I64) -> bool:
-    """Whether a newer timeline acknowledged writes between the late ones, or shortly before and after them."""
+    """Return whether a newer timeline acknowledged writes between the late ones, or shortly before and after one."""
     ops = history.ops
     for number in np.unique(ops.timeline[late]).tolist():
         mine = late[ops.timeline[late] == number]
@@ -195,7 +206,7 @@ def _summary(what: str, late: int, value: float, shared: int, between: int) -> s
 
 
 def _late_acks(history: History, acks: I64) -> tuple[I64, I64]:
-    """Return the acks on older timelines that came too late, and for each the newer ack that was first."""
+    """Return the indices of the late acks and, for each, the index of the first ack on any newer timeline."""
     ops = history.ops
     timeline = ops.timeline[acks]
     late: list[I64] = []
@@ -216,7 +227,7 @@ def _late_acks(history: History, acks: I64) -> tuple[I64, I64]:
 
 
 def _spans(history: History, late: I64) -> list[tuple[int, int]]:
-    """Return the time of each (timeline, node) from its first late invocation to its last late ack."""
+    """Return, for each (timeline, node), the period from its first late invocation to its last late ack."""
     ops = history.ops
     writer = ops.timeline[late].astype(np.int64) << 16 | (ops.node[late].astype(np.int64) & 0xFFFF)
     spans = []
@@ -227,7 +238,10 @@ def _spans(history: History, late: I64) -> list[tuple[int, int]]:
 
 
 def _overlaps(history: History, acks: I64) -> list[tuple[int, int]]:
-    """Return the times in which two nodes acknowledged on one timeline, a node from its first op to its last ack."""
+    """Return the periods in which two nodes were both acknowledging writes on the same timeline.
+
+    A node counts as active from the invocation of its first acknowledged write to its last ack.
+    """
     ops = history.ops
     known = acks[ops.node[acks] >= 0]
     overlaps = []
@@ -243,7 +257,7 @@ def _overlaps(history: History, acks: I64) -> list[tuple[int, int]]:
 
 
 def _covered_ns(spans: list[tuple[int, int]]) -> int:
-    """Return the time that sorted spans cover together."""
+    """Return the length of the union of the spans, which must be sorted."""
     total, until = 0, 0
     for start, end in spans:
         total += max(0, end - max(start, until))
@@ -252,7 +266,7 @@ def _covered_ns(spans: list[tuple[int, int]]) -> int:
 
 
 def _shared_timelines(history: History, acks: I64) -> list[tuple[str, tuple[int, ...]]]:
-    """Return for each timeline with several acknowledging nodes a sentence and one op of each node."""
+    """Return, for each timeline on which several nodes acknowledged writes, a message and one operation per node."""
     ops = history.ops
     shared = []
     known = acks[ops.node[acks] >= 0]
@@ -268,7 +282,7 @@ def _shared_timelines(history: History, acks: I64) -> list[tuple[str, tuple[int,
 
 
 def _split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]) -> str:
-    """Return what happened, from a finding's anomalies and the details of its first evidence."""
+    """Return a clause that describes the split brain, from a finding's anomalies and its first evidence's details."""
     if details.get(_CONCURRENT):
         return "two nodes accepted writes"
     if "two_writers" in anomalies:

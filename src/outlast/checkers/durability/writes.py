@@ -1,4 +1,4 @@
-"""What the checkers of a write load share: which writes were acknowledged, and which of them survived."""
+"""Helpers for the checkers of write workloads: which writes were acknowledged, and which of them survived."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.history.op import I64, NONE, Mask, Outcome
 from outlast.units import NS_PER_S, format_lsn
 
 EVIDENCE_MAX: Final = 20
-"""Pieces of evidence a finding carries at most; the anomalies' counts are exact."""
+"""The maximum number of cases of one kind in a finding's evidence. The anomaly counts include all cases."""
 
 
 def writes_of(history: History, workload: str) -> Mask:
@@ -28,12 +28,15 @@ def acks_of(history: History, workload: str) -> Mask:
 
 
 def requests_of(history: History, workload: str) -> Mask:
-    """Return the mask of the workload's writes that the application made: Outlast's own probes are left out."""
+    """Return the mask of the workload's writes, without those of Outlast's own probes."""
     return without_probes(history.ops, writes_of(history, workload))
 
 
 def durable_acks_of(history: History, workload: str, *, lasting: bool = True) -> Mask:
-    """Return the application's acknowledged writes; with lasting, only those that the final read found, if any ran."""
+    """Return the mask of the application's acknowledged writes that survived.
+
+    All of them count as surviving if ``lasting`` is False or there is no final read.
+    """
     acks = requests_of(history, workload) & history.ops.outcome_is(Outcome.OK)
     values = final_values(history, workload) if lasting else None
     return acks if values is None else acks & found_in(values, history.ops.value)
@@ -48,7 +51,7 @@ def final_values(history: History, workload: str) -> I64 | None:
 
 
 def found_in(values: I64, wanted: I64) -> Mask:
-    """Return which of the wanted values are in values (sorted). O(n log m)."""
+    """Return the mask of the wanted values that occur in ``values``, which must be sorted. O(n log m)."""
     if not len(values):
         return np.zeros(len(wanted), dtype=np.bool_)
     place = np.minimum(np.searchsorted(values, wanted), len(values) - 1)
@@ -56,7 +59,7 @@ def found_in(values: I64, wanted: I64) -> Mask:
 
 
 def missing_writes(history: History) -> Iterator[tuple[str, Mask]]:
-    """Yield each workload that was read back, with its writes that were not there, whatever their outcome."""
+    """Yield each workload in the final read, with the mask of its writes that are absent, whatever their outcome."""
     final = history.final
     for workload in final.values if final is not None else ():
         values = final_values(history, workload)
@@ -65,26 +68,27 @@ def missing_writes(history: History) -> Iterator[tuple[str, Mask]]:
 
 
 def nothing_acknowledged(name: str, limit: JSON = None) -> Finding:
-    """Return the finding on a history in which nothing was acknowledged: it proves nothing."""
+    """Return the ``invalid`` finding for a history in which nothing was acknowledged."""
     return Finding(name, Verdict.INVALID, "nothing was acknowledged, so the run proves nothing", limit=limit)
 
 
 def no_final_read(name: str, limit: JSON = None) -> Finding:
-    """Return the finding on a history without the final read that would tell which writes survived."""
+    """Return the ``unknown`` finding for a history that has no final read to show which writes survived."""
     summary = "the data could not be read back after the run"
     return Finding(name, Verdict.UNKNOWN, summary, limit=limit, obstacle="no-final-read")
 
 
 def seconds_in(history: History, at_ns: int) -> float:
-    """Return a moment as seconds since the load began."""
+    """Convert a monotonic time to seconds since the workload started."""
     start_ns = history.start_ns or (int(history.ops.invoke_ns[0]) if len(history.ops) else 0)
     return (at_ns - start_ns) / NS_PER_S
 
 
 def details_of(history: History, index: int) -> dict[str, JSON]:
-    """Return who answered an op, where and when, as a finding shows it.
+    """Return the evidence details of an operation: its value and client, and where and when it was served.
 
-    timeline, lsn: None where clients know none; a log's have the ``offset`` instead.
+    ``timeline`` and ``lsn`` are None if the client recorded no timeline. An append to a log has an ``offset``
+    instead.
     """
     ops = history.ops
     timeline, place = int(ops.timeline[index]), int(ops.lsn[index])
@@ -101,7 +105,10 @@ def details_of(history: History, index: int) -> dict[str, JSON]:
 
 
 def served(details: dict[str, JSON]) -> str:
-    """Return ``by n1 on timeline 1 at 0/3000148, 5.1 s into the load``, or ``by n1 at offset 7, …``."""
+    """Describe where and when an operation was served.
+
+    Examples are ``by n1 on timeline 1 at 0/3000148, 5.100 s into the run`` and ``by n1 at offset 7, …``.
+    """
     place = (
         f" on timeline {details['timeline']} at {details['lsn']}" if details["timeline"] is not None else ""
     )
