@@ -1,4 +1,11 @@
-"""A counter's reads lie between what was surely added and what may have been. Source: Jepsen checker.clj, counter."""
+"""Checks that each read of a counter lies within the bounds that the additions allow.
+
+An addition that was acknowledged before the read began must be included. Any other addition that began before
+the read ended, and did not definitely fail, may be included. The bounds come from prefix sums, in O(n log n)
+time.
+
+Source: Jepsen checker.clj, counter.
+"""
 
 from __future__ import annotations
 
@@ -20,22 +27,23 @@ _ADDS = ("add", "increment", "inc", "decrement", "dec")
 
 @dataclass(frozen=True, slots=True)
 class CounterBounds:
-    """Every read of a counter is possible, given the adds around it. Negative amounts are fine.
+    """Checks every read of a counter against the additions before and during it. Amounts may be negative.
 
-    initial: what the counter holds before the history begins.
+    Attributes:
+        initial: The counter's value before the history begins.
     """
 
     initial: int = 0
 
     @property
     def name(self) -> str:
-        """``counter_bounds``."""
         return "counter_bounds"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history. The deadline is not needed. Raises HistoryError for amounts that are no integers.
+        """Count the reads that are out of bounds, ignoring the deadline. O(n log n).
 
-        O(n log n).
+        Raises:
+            HistoryError: An amount is not an integer.
         """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
@@ -70,7 +78,7 @@ class CounterBounds:
 
 
 def _amounts(ops: Ops, adds: I64) -> list[int]:
-    """Return what each add adds; 1 where it says nothing, and less for decrements. O(n)."""
+    """Return the amount of each addition. It is 1 if the operation has no value, and negated for a decrement. O(n)."""
     changes = []
     for index in adds.tolist():
         value = value_of(ops, index)
@@ -82,7 +90,7 @@ def _amounts(ops: Ops, adds: I64) -> list[int]:
 
 
 _Wrong = tuple[int, JSON, int, int]
-"""(read, what it read, the lowest value that was possible, the highest)."""
+"""A read that is out of bounds, as (operation index, value read, lower bound, upper bound)."""
 
 
 def _outside(ops: Ops, adds: I64, reads: I64, initial: int) -> list[_Wrong]:
@@ -105,7 +113,7 @@ def _outside(ops: Ops, adds: I64, reads: I64, initial: int) -> list[_Wrong]:
 
 
 class _SumUntil:
-    """Sums of positive and of negative amounts up to a position: Python's integers, which have no end."""
+    """Prefix sums of the positive and of the negative amounts. They are Python integers, so they cannot overflow."""
 
     def __init__(self, positions: list[int], amount: list[int]) -> None:
         in_time = sorted(zip(positions, amount, strict=True))
@@ -114,6 +122,6 @@ class _SumUntil:
         self.down = list(accumulate((min(change, 0) for _, change in in_time), initial=0))
 
     def at(self, position: int) -> tuple[int, int]:
-        """Return the sums of amounts whose position is smaller. O(log n)."""
+        """Return the sums of the positive and of the negative amounts before this position. O(log n)."""
         place = bisect_left(self.positions, position)
         return self.up[place], self.down[place]

@@ -1,8 +1,10 @@
-"""What one client may count on, also when it reads from replicas: monotonic reads, and its own writes.
+"""Checks two session guarantees that a client may rely on even on replicas: monotonic reads and read-your-writes.
 
-Values of a key are versions: each write of a key carries a greater integer than the writes before it. A
-session is one process. Source: Terry et al., "Session Guarantees for Weakly Consistent Replicated Data"
-(PDIS 1994).
+The values of a key are versions, so each write of a key must have a greater integer than the writes before
+it. A session is one process. The checker walks each session's operations on each key in order, and remembers
+the newest version that it has read and written. The cost is O(n log n).
+
+Source: Terry et al., "Session Guarantees for Weakly Consistent Replicated Data" (PDIS 1994).
 """
 
 from __future__ import annotations
@@ -20,18 +22,17 @@ from outlast.history.op import I64, NONE, Ops, Outcome
 
 @dataclass(frozen=True, slots=True)
 class SessionGuarantees:
-    """No session reads an older version of a key than it has read (monotonic reads) or written (its own
-    writes) before."""
+    """Checks that no session reads an older version of a key than one that it has already read or written."""
 
     @property
     def name(self) -> str:
-        """``session_guarantees``."""
         return "session_guarantees"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge ``read`` and ``write`` ops. The deadline is not needed. O(n log n).
+        """Check the ``read`` and ``write`` operations, ignoring the deadline. O(n log n).
 
-        Raises HistoryError for a version that is no integer.
+        Raises:
+            HistoryError: A version is not an integer.
         """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
@@ -75,7 +76,7 @@ class SessionGuarantees:
 
 
 def _refuse_other_versions(ops: Ops, chosen: I64) -> None:
-    """Raise HistoryError for a version that is no integer: it has no order."""
+    """Raise HistoryError if a version is not an integer, because it then cannot be ordered."""
     texts = ops.payload or ()
     for index in chosen.tolist() if texts else ():
         text = texts[index]

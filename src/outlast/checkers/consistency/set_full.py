@@ -1,8 +1,12 @@
-"""A set that is added to and read whole: elements lost, stale, unexpected, read twice.
+"""Checks a set whose reads return all its elements, for lost, stale, unexpected and duplicated elements.
 
-Each element has a time from which it is *known*: its add was acknowledged, or a read that saw it returned.
-It is missed by a read that began after that, unless a remove of it may have taken effect by then. An element is
-lost when no read that could be later than the one that missed it saw it again; stale when one did.
+An element is *known* from the time at which its add was acknowledged or a read that saw it returned. A read
+*misses* the element if it began after that time and does not return it, unless a remove may have taken effect
+by then. A missed element is stale if a possibly later read, or the final read, returned it again. Otherwise
+it is lost.
+
+Each read is compared with all elements, so the cost is O(reads · elements).
+
 Source: Jepsen checker.clj, set-full.
 """
 
@@ -35,19 +39,22 @@ _WHY = {
 
 @dataclass(frozen=True, slots=True)
 class SetFull:
-    """linearizable: whether a stale element is a failure too, not only a lost one."""
+    """Checks each set in a history for lost, stale, unexpected and duplicated elements.
+
+    Attributes:
+        linearizable: Whether a stale element fails the check. The other anomalies always do.
+    """
 
     linearizable: bool = True
 
     @property
     def name(self) -> str:
-        """``set_full``."""
         return "set_full"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history, set by set; ``unknown`` when the deadline (monotonic ns) passes or nothing was read.
+        """Count the lost elements. The verdict is ``unknown`` if the deadline passes or no set was read.
 
-        O(reads · elements), in numpy.
+        The cost is O(reads · elements).
         """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
@@ -72,7 +79,7 @@ class SetFull:
             for name, cases in one_set.wrong(kept).items():
                 wrong[name] += cases.items()
         finding = self._finding(elements, len(reads), wrong)
-        # Only a drill's own history has times that can be trusted, and names its nodes.
+        # Only a history that a drill recorded has reliable times and node names.
         nodes = staleness(history, deadline) if wrong["stale"] and history.start_ns else None
         if not nodes or not self.linearizable:
             return finding
@@ -106,9 +113,19 @@ class SetFull:
 
 @dataclass(slots=True)
 class _Set:
-    """One set. codes: its elements. begun, known, removed: by code, when the first add was invoked, when it was
-    known to be there, when the first remove was invoked. present: the latest end of a read that saw it. absent:
-    the latest beginning of a read that missed it once known; by: that read."""
+    """The state of one set. The arrays are indexed by element code, and their times are event positions.
+
+    Attributes:
+        codes: The code of each element.
+        begun: When the element's first add was invoked.
+        known: When the element was first known to be in the set.
+        removed: When its first remove was invoked.
+        present: The latest completion of a read that saw it, or −1.
+        absent: The latest invocation of a read that missed it after it was known, or −1.
+        by: The index of the read that ``absent`` refers to.
+        unexpected: The elements that were read without having been added, each with a read that returned it.
+        twice: The elements that one read returned more than once, each with such a read.
+    """
 
     codes: dict[Hashable, int]
     begun: I64
@@ -142,7 +159,7 @@ class _Set:
         return cls(codes, begun.copy(), known.copy(), removed.copy(), never, never.copy(), never.copy())
 
     def see(self, ops: Ops, read: int) -> None:
-        """Take a read into account; reads come by their completion."""
+        """Update the state with one read. Reads must be passed in order of completion."""
         begin, end = int(ops.invoke_pos[read]), int(ops.complete_pos[read])
         elements = [freeze(element) for element in list_of(ops, read)]
         if len(set(elements)) < len(elements):
@@ -154,16 +171,18 @@ class _Set:
                 self.unexpected.setdefault(element, read)
             else:
                 seen[code] = True
-        # A read that missed an element began after one that saw it returned: that one was taken before it.
+        # Reads arrive in order of completion, so ``known`` already includes every read that returned before
+        # this one began.
         missed = ~seen & (self.known < begin) & (self.removed > end) & (self.absent < begin)
         self.absent[missed], self.by[missed] = begin, read
         self.known[seen] = np.minimum(self.known[seen], end)
         self.present[seen] = end
 
     def wrong(self, kept: Collection[Hashable] = ()) -> dict[str, dict[Hashable, int]]:
-        """Return by anomaly the elements that have it, each with a read that shows it.
+        """Return, for each anomaly, the affected elements, each with the index of a read that shows it.
 
-        kept: the elements that a final read found, which are not lost even if the last client to read missed them.
+        Args:
+            kept: The elements in the final read. They are not lost, even if the last client read missed them.
         """
         names = list(self.codes)
         missed = self.absent >= 0

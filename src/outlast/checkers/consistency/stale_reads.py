@@ -1,7 +1,8 @@
-"""Stale reads of the workload ``set``: which node served them, and how old their data was.
+"""Finds stale reads in the ``set`` workload, the nodes that served them, and how old their data was.
 
-A read is stale when it misses a write that was acknowledged before the read began. Its age is the time from the
-acknowledgement of the oldest such write to the start of the read. A write that was lost makes no read stale.
+A read is stale if it misses a write that was acknowledged before the read began. Its age is the time from the
+acknowledgement of the oldest such write to the start of the read. Missing a write that was lost does not make
+a read stale.
 """
 
 from __future__ import annotations
@@ -32,7 +33,13 @@ ADD: Final = "add"
 
 @dataclass(frozen=True, slots=True)
 class NodeStaleness:
-    """The stale reads of one node. oldest: the index of the read with the greatest age."""
+    """The stale reads of one node.
+
+    Attributes:
+        reads: The number of stale reads.
+        age_s: The greatest age of any of them.
+        oldest: The index of the read with that age.
+    """
 
     node: str
     reads: int
@@ -45,9 +52,9 @@ class NodeStaleness:
 
 
 def staleness(history: History, deadline: int) -> list[NodeStaleness] | None:
-    """Return the nodes that served the application stale reads, the oldest data first.
+    """Return the nodes that served stale reads to the application, stalest first. O(reads · elements).
 
-    None when the deadline (monotonic ns) passes. O(reads · elements).
+    The result is None if the deadline, in monotonic nanoseconds, passes first.
     """
     ops = history.ops
     added = acks_of(history, ADD)
@@ -71,7 +78,7 @@ def staleness(history: History, deadline: int) -> list[NodeStaleness] | None:
 
 
 def staleness_evidence(history: History, nodes: list[NodeStaleness]) -> tuple[Evidence, ...]:
-    """Return one piece of evidence for each node, with the period that its oldest read missed."""
+    """Return one piece of evidence for each node, with the period whose writes its stalest read missed."""
     pieces = []
     for node in nodes:
         at_s = seconds_in(history, int(history.ops.invoke_ns[node.oldest]))
@@ -83,14 +90,14 @@ def staleness_evidence(history: History, nodes: list[NodeStaleness]) -> tuple[Ev
 
 @dataclass(frozen=True, slots=True)
 class StaleReads:
-    """Holds the greatest age of a read to a limit in seconds."""
+    """Checks the age of the stalest read against a limit in seconds."""
 
     limit: float
 
     name: ClassVar[str] = "stale_reads"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the greatest age as value. INVALID when no write or no read was acknowledged."""
+        """Report the greatest age. The verdict is ``invalid`` unless both a write and a read were acknowledged."""
         ops = history.ops
         reads = int((without_probes(ops, ops.f_is("read")) & ops.outcome_is(Outcome.OK)).sum())
         if not reads or not acks_of(history, ADD).any():

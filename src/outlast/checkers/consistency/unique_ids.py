@@ -1,4 +1,4 @@
-"""Ids that are handed out once only. Source: Jepsen checker.clj, unique-ids."""
+"""Checks that no ID is issued twice. Source: Jepsen checker.clj, unique-ids."""
 
 from __future__ import annotations
 
@@ -14,15 +14,14 @@ from outlast.history.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class UniqueIds:
-    """No two acknowledged ``generate`` ops of a key return the same id."""
+    """Checks that no two acknowledged ``generate`` operations on the same key return the same ID."""
 
     @property
     def name(self) -> str:
-        """``unique_ids``."""
         return "unique_ids"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history. The deadline is not needed. O(n)."""
+        """Count the IDs that were issued more than once, ignoring the deadline."""
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
             return nothing

@@ -1,8 +1,10 @@
-"""Two of elle-cli's models: what was written later is not visible without what was written before it.
+"""Two models from elle-cli, which check that a write is never visible without the writes that preceded it.
 
-``comments``: ``write v`` and ``read`` of the set of all. ``sequential``: ``read [k [v …]]``, the
-values of one client's subkeys from the last written to the first; nil where nothing was. Sources: elle-cli,
-comments.clj and sequential.clj, after Jepsen's tests of CockroachDB.
+In ``comments``, the operations are ``write v`` and a ``read`` that returns the set of all values. In
+``sequential``, a ``read [k [v …]]`` returns the values of one client's subkeys from the last written to the
+first, with nil for a subkey that it did not find.
+
+Sources: elle-cli's comments.clj and sequential.clj, which are based on Jepsen's CockroachDB tests.
 """
 
 from __future__ import annotations
@@ -24,12 +26,12 @@ _EVIDENCE_MAX = 8
 
 @dataclass(frozen=True, slots=True)
 class Comments:
-    """A read that shows a write shows every write that had been acknowledged before that one began."""
+    """Checks that a read that returns a write also returns every write that was acknowledged before that one began."""
 
     name: ClassVar[str] = "comments"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history, key by key. The deadline is not needed. O(values read, and n log n)."""
+        """Check each key separately, ignoring the deadline. O(values read + n log n)."""
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
             return nothing
@@ -38,7 +40,7 @@ class Comments:
         evidence: list[Evidence] = []
         count = 0
         for key, reads in each_key(ops, acked(ops, "read")):
-            # A value that was written again may be visible from its first attempt on.
+            # A value that was written more than once may be visible from its first attempt on.
             by_value: dict[Hashable, int] = {
                 freeze(value_of(ops, index)): index for index in writes.get(key, reads[:0])[::-1].tolist()
             }
@@ -67,12 +69,16 @@ class Comments:
 
 @dataclass(frozen=True, slots=True)
 class Sequential:
-    """A read of subkeys from the last to the first finds no gap: none is missing after one that was there."""
+    """Checks that a read of subkeys, from the last written to the first, never finds a nil after a value."""
 
     name: ClassVar[str] = "sequential"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history. The deadline is not needed. O(values read). Raises HistoryError for other reads."""
+        """Check each read, ignoring the deadline. O(values read).
+
+        Raises:
+            HistoryError: A read does not have the form ``[key [values]]``.
+        """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
             return nothing

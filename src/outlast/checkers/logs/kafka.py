@@ -1,8 +1,16 @@
-"""A queue as Kafka has it: logs by key, each message at an offset, sent and polled.
+"""Checks a Kafka-style queue, which has one log per key in which each message has an offset.
 
-``send`` and ``poll`` ops, and ``txn`` of both, are lists of ``[send key [offset value]]``, before they are answered
-``[send key value]``, and of ``[poll {key [[offset value] …]}]``; ``assign`` and ``subscribe`` change what a process
-polls. Messages of a key are unique, but for those that were sent again. Anomalies have Jepsen's names. Source:
+The value of a ``send``, ``poll`` or ``txn`` operation is a list of micro-operations:
+
+- ``[send key value]`` is a send that has not been acknowledged.
+- ``[send key [offset value]]`` is an acknowledged send.
+- ``[poll {key [[offset value] …]}]`` is a poll.
+
+``assign`` and ``subscribe`` change which keys a process polls. The messages of a key are unique, except for
+retries.
+
+The checker rebuilds each log from the offsets that clients saw, and compares every send and poll with it. The
+cost is O(n log n) in the number of messages. Anomalies have the same names as in Jepsen. Source:
 jepsen.tests.kafka.
 """
 
@@ -27,19 +35,24 @@ from outlast.history.values import freeze, map_key, written
 FUNCTIONS: Final = frozenset({"send", "poll"})
 _OF_TRANSACTIONS: Final = frozenset({"send", "poll", "txn"})
 _REBALANCING: Final = frozenset({"poll-skip", "nonmonotonic-poll"})
-"""What consumers that subscribe may show: their partitions move between them."""
+"""The anomalies that are allowed if consumers subscribe, because rebalancing moves partitions between them."""
 _SHOWN_EACH: Final = 4
 
 _Message = tuple[Hashable, Hashable]
 """A key and a value."""
 _Place = tuple[int | None, Hashable]
-"""An offset, None where it was not told, and the value there."""
+"""An offset, or None if it was not reported, and the value at that offset."""
 _Violation = tuple[str, str, tuple[int, ...]]
 
 
 @dataclass(slots=True)
 class _Act:
-    """One op taken apart. sent: (key, offset or None, value); polled: by key, in order, the same."""
+    """One parsed operation.
+
+    Attributes:
+        sent: The (key, offset or None, value) of each message that it sent.
+        polled: For each key, the (offset or None, value) of each message that it polled, in order.
+    """
 
     op: int
     process: int
@@ -48,12 +61,19 @@ class _Act:
     sent: list[tuple[Hashable, int | None, Hashable]] = field(default_factory=list)
     polled: dict[Hashable, list[tuple[int | None, Hashable]]] = field(default_factory=dict)
     keys: frozenset[Hashable] = frozenset()
-    """What an assign or subscribe asks for."""
+    """The keys that an ``assign`` or ``subscribe`` requests."""
 
 
 @dataclass(slots=True)
 class _Log:
-    """What was seen of one key: the values at each offset, and each value's place among the offsets that are known."""
+    """What is known about one key's log.
+
+    Attributes:
+        at: The values that were seen at each offset.
+        first: The lowest rank at which each value was seen.
+        last: The highest rank at which each value was seen.
+        place: The rank of each offset among the known offsets.
+    """
 
     at: dict[int, list[Hashable]] = field(default_factory=lambda: defaultdict(list))
     first: dict[Hashable, int] = field(default_factory=dict)
@@ -61,12 +81,12 @@ class _Log:
     place: dict[int, int] = field(default_factory=dict)
 
     def add(self, offset: int | None, value: Hashable) -> None:
-        """Note that a value stands at an offset."""
+        """Record that a value was seen at an offset, unless the offset is unknown."""
         if offset is not None and value not in self.at[offset]:
             self.at[offset].append(value)
 
     def settle(self) -> None:
-        """Number the offsets densely."""
+        """Rank the known offsets consecutively, and fill in ``place``, ``first`` and ``last``."""
         for place, offset in enumerate(sorted(self.at)):
             self.place[offset] = place
             for value in self.at[offset]:
@@ -76,14 +96,15 @@ class _Log:
 
 @dataclass(frozen=True, slots=True)
 class KafkaQueue:
-    """Every message stands at one offset, is polled in order, and none that was acknowledged is passed over."""
+    """Checks that every message has one offset and is polled in order, and that no acknowledged message is skipped."""
 
     name: ClassVar[str] = "kafka"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history. The deadline is not needed. O(n log n) in messages.
+        """Check the history, ignoring the deadline. O(n log n) in the number of messages.
 
-        Raises HistoryError, naming the op, for a value that is none of a queue's.
+        Raises:
+            HistoryError: An operation's value is not valid for this model. The message names the operation.
         """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
@@ -115,7 +136,7 @@ def _violations(ops: Ops, acts: list[_Act]) -> Iterator[_Violation]:
     by_worth = sorted(acts, key=lambda act: int(ops.outcome[act.op]) == int(Outcome.FAIL), reverse=True)
     writer = {
         (key, value): act for act in by_worth for key, _, value in act.sent
-    }  # of a retry, what did not fail
+    }  # For a retry, keep an attempt that did not fail.
     readers: dict[_Message, list[int]] = defaultdict(list)
     for act in acts:
         for key, pairs in act.polled.items():
@@ -142,7 +163,7 @@ def _violations(ops: Ops, acts: list[_Act]) -> Iterator[_Violation]:
 
 
 def _logs(acts: list[_Act], readers: dict[_Message, list[int]]) -> dict[Hashable, _Log]:
-    """Return what is known of each key's log: from polls, and from sends that were acknowledged or were read."""
+    """Rebuild each key's log from the polls, and from the sends that were acknowledged or later polled."""
     logs: dict[Hashable, _Log] = defaultdict(_Log)
     for act in acts:
         if act.ok or any((key, value) in readers for key, _, value in act.sent):
@@ -159,7 +180,7 @@ def _logs(acts: list[_Act], readers: dict[_Message, list[int]]) -> dict[Hashable
 def _offsets(
     logs: dict[Hashable, _Log], writer: dict[_Message, _Act], tries: Counter[_Message]
 ) -> Iterator[_Violation]:
-    """Yield offsets with several messages, and messages that stand at more offsets than they were sent times."""
+    """Yield the offsets that hold several messages, and the messages that appear more often than they were sent."""
     for key, log in logs.items():
         places: dict[Hashable, list[int]] = defaultdict(list)
         for offset, values in log.at.items():
@@ -211,7 +232,7 @@ def _reads(
 def _losses(
     logs: dict[Hashable, _Log], writer: dict[_Message, _Act], readers: dict[_Message, list[int]]
 ) -> Iterator[_Violation]:
-    """Yield what was sent and passed over by polls, and what nobody has polled up to the end."""
+    """Yield the messages that polls skipped (``lost-write``), and other acknowledged ones never polled (``unseen``)."""
     bound: dict[Hashable, tuple[int, int]] = {}
     for (key, value), each in readers.items():
         place = logs[key].first.get(value, -1)
@@ -265,10 +286,14 @@ def _within(act: _Act, logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
 
 
 def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
-    """Yield where a process polls or sends on a key before or beyond where it was."""
+    """Yield the anomalies between consecutive operations of one process on one key.
+
+    A poll must continue exactly where the previous poll ended, and a send must come later in the log than the
+    previous send.
+    """
     polls: dict[tuple[int, Hashable], tuple[int, _Place]] = {}
     sends: dict[tuple[int, Hashable], tuple[int, _Place]] = {}
-    for act in acts:  # by invocation, which is the order of each process
+    for act in acts:  # Invocation order is also each process's own order.
         if not act.ok:
             continue
         if act.f in ("assign", "subscribe"):
@@ -299,7 +324,7 @@ def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violatio
 
 
 def _step(log: _Log, before: _Place, after: _Place) -> int:
-    """Return how many places a log goes on from one message to another; 1 where that is not known."""
+    """Return the distance in rank from one message to another, or 1, which is never an anomaly, if it is unknown."""
     places = [
         log.last.get(value) if offset is None else log.place.get(offset) for offset, value in (before, after)
     ]
@@ -311,7 +336,7 @@ def _act(ops: Ops, index: int) -> _Act:
     ok = int(ops.outcome[index]) == int(Outcome.OK)
     act = _Act(index, int(ops.process[index]), f, ok)
     if f not in _OF_TRANSACTIONS and f not in ("assign", "subscribe"):
-        return act  # a crash of a client, or a look at the partitions
+        return act  # A client crash or a debug query of the partitions has nothing to parse.
     value = value_of(ops, index)
     try:
         if f in _OF_TRANSACTIONS:

@@ -1,4 +1,8 @@
-"""Polls that saw what, by the order of real time or of each other, could not have been there."""
+"""Finds polls that returned messages from the future, according to real time or to the order of other polls.
+
+The operations form a graph with an edge from each sender to its readers. A topological sort finds the cycles,
+and a pass in reverse order finds the earliest completion among the operations that depend on each one.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,14 @@ from outlast.history.op import NEVER, Ops
 def reads_from_the_future(
     ops: Ops, edges: set[tuple[int, int]]
 ) -> Iterator[tuple[str, str, tuple[int, ...]]]:
-    """Yield ``G1c``, ops that polled from each other in a circle, and ``G1c-realtime``, an op that depends on one that
-    began after its end.
+    """Yield the ``G1c`` and ``G1c-realtime`` anomalies. O(n + edges).
 
-    edges: (op that sent, op that polled it). Longer circles through real time hold one of these. O(n + edges).
+    ``G1c`` is a cycle of operations that polled each other's messages. ``G1c-realtime`` is an operation that
+    depends on one that began after it completed. Every longer cycle through real-time edges contains one of
+    these.
+
+    Args:
+        edges: Pairs of (operation that sent a message, operation that polled it).
     """
     polled_by: dict[int, list[int]] = defaultdict(list)
     due: dict[int, int] = defaultdict(int)
@@ -24,7 +32,7 @@ def reads_from_the_future(
             due[reader] += 1
     nodes = set(polled_by) | set(due)
     order = [node for node in nodes if not due[node]]
-    for node in order:  # grows as its readers have no senders left
+    for node in order:  # Kahn's algorithm: a reader is appended once all its senders are in the list.
         for reader in polled_by[node]:
             due[reader] -= 1
             if not due[reader]:

@@ -1,9 +1,13 @@
-"""A replicated log: entries lost, stale, duplicated, reordered, moved, and gaps between them.
+"""Checks a replicated log for lost, stale, duplicated, reordered and moved entries, and for gaps.
 
-``read`` ops give the log from its beginning, each entry a value or a pair [offset, value]. All reads are beginnings of
-one log, and a read holds whatever was acknowledged, or had been read, before it began. A value that is appended again,
-as a client does that had no answer, is another entry: of two alike the first is the one that was first begun, and
-first acknowledged. Source: the checks of jepsen.tests.kafka, for one consumer that reads from the beginning.
+A ``read`` returns the log from its beginning, with each entry as a value or as an [offset, value] pair. All
+reads must be prefixes of one log, which the checker takes from the longest read. A read must also contain
+every entry that was acknowledged or read before it began.
+
+A value that is appended again, as when a client retries after getting no reply, is a separate entry. Among
+equal values, the first in the log is matched with the earliest invocation and the earliest acknowledgement.
+
+Source: the checks in jepsen.tests.kafka, for a single consumer that reads from the beginning.
 """
 
 from __future__ import annotations
@@ -26,20 +30,23 @@ from outlast.history.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class Log:
-    """Reads of each log are beginnings of one order, which real time allows.
+    """Checks that all reads of a log are prefixes of one order, and that this order is consistent with real time.
 
-    linearizable: whether a stale entry, which a read missed and a later one shows, is a failure too.
+    Attributes:
+        linearizable: Whether a stale entry, which one read missed and a later read returned, fails the check.
     """
 
     linearizable: bool = True
 
     @property
     def name(self) -> str:
-        """``log``."""
         return "log"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history; ``unknown`` when no log was read. The deadline is not needed. O(entries read)."""
+        """Count the lost entries, ignoring the deadline. O(entries read).
+
+        The verdict is ``unknown`` if no log was read.
+        """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
             return nothing
@@ -75,7 +82,7 @@ _Violation = tuple[str, str, tuple[int, ...]]
 
 @dataclass(frozen=True, slots=True)
 class _Again:
-    """A value that stands in a log, or was appended, for the second time or a later one."""
+    """A repeated occurrence of a value in a read or among the appends. ``time`` is 2 for the second occurrence."""
 
     value: Hashable
     time: int
@@ -86,7 +93,7 @@ class _Again:
 
 @dataclass(frozen=True, slots=True)
 class _Read:
-    """One read of a log. offsets: None where it gives values only."""
+    """One read of a log. ``offsets`` is None if the read returned only values."""
 
     op: int
     offsets: list[int] | None
@@ -95,7 +102,11 @@ class _Read:
 
 @dataclass(frozen=True, slots=True)
 class _Append:
-    """An entry that may be there: when its append began, and ended if it was acknowledged, else NEVER."""
+    """An append that may have taken effect.
+
+    ``begin`` and ``end`` are the event positions of its invocation and acknowledgement. ``end`` is NEVER if
+    it was not acknowledged.
+    """
 
     op: int
     begin: int
@@ -121,7 +132,7 @@ def _appended(ops: Ops, appends: I64) -> dict[Hashable, _Append]:
 
 
 def _numbered(values: list[Hashable]) -> list[Hashable]:
-    """Return values with those that are there again told apart."""
+    """Make repeated values unique, so that each occurrence is a separate entry."""
     if len(set(values)) == len(values):
         return values
     times: Counter[Hashable] = Counter()
@@ -144,7 +155,7 @@ def _judge(ops: Ops, appends: I64, reads: I64) -> Iterator[_Violation]:
                     yield "garbage", f"{written(value)} was never appended", (read.op,)
             elif known.begin > ops.complete_pos[read.op]:
                 yield "garbage", f"{written(value)} was read before its append began", (read.op, known.op)
-    # What is garbage or there twice has been said: from here on each entry counts once.
+    # Garbage and duplicates have been reported above, so drop them and keep each entry once.
     sound = [[value for value in dict.fromkeys(read.values) if value in by_value] for read in answers]
     longest = max(range(len(answers)), key=lambda place: len(sound[place]))
     order = {value: place for place, value in enumerate(sound[longest])}
@@ -158,7 +169,7 @@ def _judge(ops: Ops, appends: I64, reads: I64) -> Iterator[_Violation]:
 
 
 def _within(read: _Read, by_value: dict[Hashable, _Append]) -> Iterator[_Violation]:
-    """Yield what is wrong within one read."""
+    """Yield the anomalies within one read: a duplicated entry, and offsets that are not consecutive."""
     more = next((value for value in read.values if isinstance(value, _Again) and value not in by_value), None)
     if more is not None:
         yield "duplicated", f"op {read.op} saw {more} more often than it was appended", (read.op,)
@@ -171,7 +182,7 @@ def _within(read: _Read, by_value: dict[Hashable, _Append]) -> Iterator[_Violati
 def _differs(
     values: list[Hashable], longest: list[Hashable], order: dict[Hashable, int]
 ) -> tuple[str, str] | None:
-    """Return how a read is no beginning of the longest one, as (anomaly, message); None when it is one."""
+    """Return (anomaly, message) if a read is not a prefix of the longest read, or else None."""
     place = next(
         (at for at, pair in enumerate(zip(values, longest, strict=False)) if pair[0] != pair[1]), None
     )
@@ -186,7 +197,7 @@ def _differs(
 
 
 def _moved(answers: list[_Read]) -> Iterator[_Violation]:
-    """Yield values that stand at different offsets in two reads, and offsets with different values."""
+    """Yield the first value that two reads returned at different offsets, if there is one."""
     offset_of: dict[Hashable, tuple[int, int]] = {}
     for read in answers:
         for offset, value in zip(read.offsets or (), read.values, strict=False):
@@ -201,7 +212,7 @@ def _moved(answers: list[_Read]) -> Iterator[_Violation]:
 
 
 def _against_time(by_value: dict[Hashable, _Append], order: dict[Hashable, int]) -> Iterator[_Violation]:
-    """Yield entries that stand before one whose append had been acknowledged before theirs was invoked."""
+    """Yield the entries that precede an entry that was acknowledged before their own append was invoked."""
     placed = sorted(((place, by_value[value]) for value, place in order.items()), key=lambda pair: -pair[0])
     earliest, by = NEVER, -1
     for _, entry in placed:
@@ -219,7 +230,7 @@ def _against_time(by_value: dict[Hashable, _Append], order: dict[Hashable, int])
 def _overtaken(
     by_value: dict[Hashable, _Append], order: dict[Hashable, int], read: int, begin: int
 ) -> Iterator[_Violation]:
-    """Yield an entry that was acknowledged while the longest read ran, which misses it and shows a later one."""
+    """Yield an entry that was acknowledged during the longest read, if that read misses it but has a later entry."""
     missed = [entry for value, entry in by_value.items() if value not in order and begin < entry.end < NEVER]
     if missed and order:
         first = min(missed, key=lambda entry: entry.end)
@@ -262,7 +273,11 @@ def _missing(ops: Ops, by_value: dict[Hashable, _Append], answers: list[_Read]) 
 
 
 def _entries(ops: Ops, read: int, by_value: dict[Hashable, _Append]) -> _Read:
-    """Return a read; without offsets when it gives values only, as where one of its pairs was appended so."""
+    """Parse a read into values and, if it has them, offsets.
+
+    Entries are taken as [offset, value] pairs only if all have that form and none was itself appended as a
+    value.
+    """
     entries = list_of(ops, read)
     values = [freeze(entry) for entry in entries]
     if (

@@ -1,4 +1,4 @@
-"""A log's order: each message stands where its acknowledgement said, and the order agrees with real time."""
+"""Checks that each message in a log is at its acknowledged offset, and that the order agrees with real time."""
 
 from __future__ import annotations
 
@@ -24,11 +24,15 @@ _OFFSETS: Final = "/offsets"
 
 @dataclass(frozen=True, slots=True)
 class LogOrder:
-    """Compares acknowledged appends with the final read of each partition, in log order.
+    """Compares the acknowledged appends with the final read of each partition, in log order.
 
-    Anomalies: ``moved``, a message that stands at another offset than was acknowledged; ``reordered``, one that stands
-    before another which had been acknowledged before it was invoked. What is lost is ``lost_writes``'s to say.
-    Source: the checks of jepsen.tests.kafka (inconsistent-offsets, nonmonotonic).
+    The anomalies are:
+
+    - ``moved``: A message is at a different offset from the one that was acknowledged.
+    - ``reordered``: A message precedes one that was acknowledged before it was sent.
+
+    Lost messages are reported by ``lost_writes``. Source: the checks in jepsen.tests.kafka
+    (inconsistent-offsets, nonmonotonic).
     """
 
     workload: str = "log"
@@ -36,7 +40,10 @@ class LogOrder:
     name: ClassVar[str] = "log_order"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history. O(n log n). INVALID when nothing was acknowledged, UNKNOWN without a final read."""
+        """Check each partition. O(n log n).
+
+        The verdict is ``invalid`` if nothing was acknowledged, and ``unknown`` if there is no final read.
+        """
         ops = history.ops
         acked = np.flatnonzero(acks_of(history, self.workload))
         if not len(acked):
@@ -88,7 +95,7 @@ class LogOrder:
 
 
 def partitions_in(final: FinalRead, workload: str) -> dict[str, tuple[I64, I64]]:
-    """Return each partition's values and offsets in log order, by its number."""
+    """Map each partition's number to its values and offsets, in log order."""
     prefix = f"{workload}@"
     return {
         name.removeprefix(prefix): (values, final.values[name + _OFFSETS])
@@ -98,9 +105,9 @@ def partitions_in(final: FinalRead, workload: str) -> dict[str, tuple[I64, I64]]
 
 
 def sent_too_late(invoke_ns: I64, complete_ns: I64) -> I64:
-    """Return the places in a log whose message was sent after a later one's acknowledgement had come."""
+    """Return the positions of the messages that were sent after a message later in the log was acknowledged."""
     if not len(invoke_ns):
         return np.array([], dtype=np.int64)
-    earliest = np.minimum.accumulate(complete_ns[::-1])[::-1]  # of this place and all after it
+    earliest = np.minimum.accumulate(complete_ns[::-1])[::-1]  # The earliest ack from each position on.
     after = np.append(earliest[1:], NEVER)
     return np.flatnonzero(invoke_ns > after)

@@ -1,9 +1,14 @@
-"""What goes in must come out: elements of a queue lost, unexpected, duplicated.
+"""Checks that everything that is enqueued is dequeued, and finds lost, unexpected and duplicated elements.
 
-An element comes out at the earliest when its enqueue was invoked. It is lost when it was acknowledged, the queue
-was then seen empty (by a dequeue of nil, or a drain, that began afterwards), and it never came out. A dequeue
-that crashed may have taken any one element, a drain that crashed all of them, now or later.
-Source: Jepsen checker.clj, total-queue; the comparison with real time is ours.
+An element cannot be dequeued before its enqueue was invoked. It is lost if its enqueue was acknowledged, the
+queue was later seen empty, and it was never dequeued. The queue is seen empty by a drain or by a dequeue that
+returns nil. A dequeue that crashed may have removed any one element, and a drain that crashed may have
+removed all of them, at any time after it began.
+
+The checker computes the interval in which each element was certainly in the queue, and searches for an empty
+result within that interval. The cost is O(n log n).
+
+Source: Jepsen checker.clj, total-queue. The comparison with real time is Outlast's addition.
 """
 
 from __future__ import annotations
@@ -28,21 +33,21 @@ _SHOWN = 8
 
 @dataclass(frozen=True, slots=True)
 class TotalQueue:
-    """``enqueue``, ``dequeue`` and ``drain`` balance, queue by queue.
+    """Checks that the ``enqueue``, ``dequeue`` and ``drain`` operations of each queue add up.
 
-    linearizable: whether it is a failure too when the queue was seen empty while an element was surely in it that
-    came out later, or may have (``missed``).
+    Attributes:
+        linearizable: Whether ``missed`` elements fail the check. An element is missed if the queue was seen
+            empty while it was certainly in the queue, and it was or may have been dequeued later.
     """
 
     linearizable: bool = True
 
     @property
     def name(self) -> str:
-        """``total_queue``."""
         return "total_queue"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history. The deadline is not needed. O(n log n)."""
+        """Count the lost elements, ignoring the deadline. O(n log n)."""
         with pause_gc():
             return self._check(history.ops)
 
@@ -76,17 +81,24 @@ class TotalQueue:
 
 
 _View = tuple[int, int, int]
-"""(begin, end, op) of what saw a queue empty."""
+"""An operation that saw the queue empty, as (invocation position, completion position, index)."""
 
 _Violation = tuple[str, Hashable, str, int | None]
-"""(anomaly, element, why, op)."""
+"""A violation, as (anomaly, element, explanation, operation index)."""
 
 
 @dataclass(slots=True)
 class _Queue:
-    """One queue. tried, acked: by element, where its enqueues began, and ended if they were acknowledged.
-    out: by element, (end, begin, op) of what took it. empty: (begin, end, op) of what saw the queue empty.
-    crashed: where dequeues began whose answer never came; drains: likewise for drains."""
+    """The operations on one queue. All times are event positions.
+
+    Attributes:
+        tried: For each element, when its enqueues began.
+        acked: For each element, when those enqueues were acknowledged, or NEVER.
+        out: For each element, the (end, begin, index) of the operations that removed it.
+        empty: The operations that saw the queue empty.
+        crashed: When each dequeue without a reply began.
+        drains: When each drain without a reply began.
+    """
 
     tried: dict[Hashable, list[int]] = field(default_factory=lambda: defaultdict(list))
     acked: dict[Hashable, list[int]] = field(default_factory=lambda: defaultdict(list))
@@ -123,9 +135,9 @@ class _Queue:
                 queue.empty.append((begin, end, op))
             else:
                 queue.out[freeze(answer)].append((end, begin, op))
-        if None in queue.tried:  # an element of nil is not told from an empty queue
+        if None in queue.tried:  # Dequeuing a nil element looks the same as finding the queue empty.
             drains = [seen for seen in queue.empty if ops.f_names[int(ops.f[seen[2]])] == "drain"]
-            if drains != queue.empty:  # those dequeues may have taken it
+            if drains != queue.empty:  # The dequeues that returned nil may have removed it.
                 queue.acked[None] = [NEVER] * len(queue.tried[None])
             queue.empty = drains
         queue.crashed.sort()
@@ -157,7 +169,10 @@ class _Queue:
         return found
 
     def _missing(self) -> list[_Violation]:
-        """Return what was surely in the queue when it was seen empty, more than crashed dequeues explain."""
+        """Return the elements that were certainly in the queue when it was seen empty.
+
+        An empty result is ignored if crashed operations can account for all the elements that it missed.
+        """
         first_drain = min(self.drains, default=NEVER)
         views = sorted(view for view in self.empty if view[1] <= first_drain)
         stays = self._stays()
@@ -169,7 +184,8 @@ class _Queue:
                 if count > bisect_left(self.crashed, view[1])
             ]
         begins = [begin for begin, _, _ in views]
-        # Of the views from each on, the one that ended first: the best witness against what was there till then.
+        # For each suffix of the views, find the one that ended first. It is the most likely to end before an
+        # element was dequeued.
         witness: list[_View] = []
         for view in reversed(views):
             witness.append(view if not witness or view[1] < witness[-1][1] else witness[-1])
@@ -193,11 +209,15 @@ class _Queue:
         return found
 
     def _stays(self) -> list[tuple[int, int, Hashable]]:
-        """Return (from, until, element): when it was surely in the queue, from its acknowledgement to what took it.
+        """Return (from, until, element) for each interval in which an element was certainly in the queue.
 
-        Of alike ones an answer took one that had been begun by then, and of those the one acknowledged first: whatever
-        else it took, no fewer would be left over. Of those that came out, the first in may have left with the first
-        dequeue to begin, however late that one ended.
+        An interval runs from the acknowledgement of the enqueue to the invocation of the operation that
+        removed the element, or to NEVER.
+
+        Equal elements are matched so that the intervals are as short as possible. Among those whose enqueue
+        began before a dequeue completed, the dequeue removes the one that was acknowledged first, because no
+        other choice leaves fewer behind. Among those that were removed, the first to enter may have left with
+        the first dequeue to begin, however late that dequeue completed.
         """
         found = []
         for value, ends in self.acked.items():
@@ -221,7 +241,10 @@ class _Queue:
 
 
 def _counts_over(views: list[tuple[int, int]], stays: list[tuple[int, int, Hashable]]) -> list[int]:
-    """Return how many stays last over the whole of each view; views by begin. O(n log n), with a Fenwick tree."""
+    """Return, for each view, how many of the ``stays`` intervals contain it entirely.
+
+    The views must be sorted by their start. This uses a Fenwick tree and takes O(n log n) time.
+    """
     ends = sorted({end for _, end, _ in stays})
     tree = [0] * (len(ends) + 1)
     by_begin = deque(sorted((begin, end) for begin, end, _ in stays))
