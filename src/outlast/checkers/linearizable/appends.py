@@ -1,10 +1,13 @@
-"""Keys that are put, appended to and got: no search where each text that was got shows which ops built it.
+"""Decides linearizability without a search for keys that hold a text and support put, append and get.
 
-An append that a get shows is then a compare-and-set, from the op before it to itself. A put is a write. So is an append
-that no get shows, since no get can follow it before the next put. That makes a register in which each value is written
-once, which zones.py decides.
+This works if each text that a get returned shows which operations built it. An append that some get observed
+then acts as a compare-and-set from the previous write to itself, and a put acts as a write. An append that no
+get observed also acts as a write, because no get can follow it before the next put. The result is a register
+in which each value is written once, which zones.py decides.
 
-Source: Kingsbury and Alvaro, "Elle" (VLDB 2021), for reading the order of appends from their result.
+The cost is O(n log n), plus O(length) for each text that a key was seen to hold.
+
+Source: Kingsbury and Alvaro, "Elle" (VLDB 2021), for inferring the order of appends from their result.
 """
 
 from __future__ import annotations
@@ -34,18 +37,25 @@ from outlast.history.op import NEVER, Ops
 _TEST: Final = "comparing the order of appends across reads"
 _WAYS_MAX: Final = 16
 _UNREAD_MAX: Final = 200
-"""Appends in a row, with no get of a text in between, that are traced back."""
+"""The maximum number of consecutive appends to trace back without reaching a text that is already explained."""
 _NOBODY: Final = -1
 _Op = tuple[int, str, str, int, int]
-"""Place among the intervals, function, text, beginning, end."""
+"""An operation, as (row in the ``Intervals``, function, text, invocation, completion)."""
 
 
 class _AmbiguousError(Exception):
-    """The texts of a key do not tell which ops built them."""
+    """The texts of a key do not determine which operations built them."""
 
 
 class _Way(NamedTuple):
-    """One way to build a text: its last op, what that appended to, and between when the text can have been there."""
+    """One way in which a text can have been built.
+
+    Attributes:
+        place: The row of the last write, or ``_NOBODY`` for the initial text.
+        before: How the text that this write appended to was built. It is None for a put or the initial text.
+        since: The earliest time at which the key can have held the text.
+        until: The latest such time.
+    """
 
     place: int
     before: _Way | None
@@ -73,7 +83,10 @@ class _Key:
         self._known: dict[str, list[_Way]] = {}
 
     def ways(self, text: str, depth: int = 0) -> list[_Way]:
-        """Return the ways to a text that times allow. Raises _AmbiguousError when there are too many."""
+        """Return the ways to build a text that real time allows.
+
+        Raise _AmbiguousError if there are too many to trace.
+        """
         if text in self._known:
             return self._known[text]
         if depth > _UNREAD_MAX or 0 in self._lengths:
@@ -93,10 +106,7 @@ class _Key:
 
 
 def appends(model: Model, ops: Ops) -> Decision:
-    """Judge keys. Decides those in which every text that was got can have been built in one way only.
-
-    O(n log n), and O(length) for each text that a key was seen to hold.
-    """
+    """Decide the keys for which every text that was read can have been built in only one way."""
     said = intervals(model, ops)
     said = said.only(~ops.f_is("get")[said.op] | (said.acked & (said.value != UNSAID)))
     texts = {code: text for text, code in said.values.others.items() if isinstance(text, str)}
@@ -136,14 +146,18 @@ def appends(model: Model, ops: Ops) -> Decision:
 
 
 class _Texts(Values):
-    """Texts, each named by the op that completed it."""
+    """Names each text, for messages, after the operation that produced it."""
 
     def name(self, code: int) -> str:
         return "the initial text" if code == NIL else f"the text left by op {self.numbers[code - 1]}"
 
 
 def _trace(said: Intervals, ops: list[_Op], initial: Hashable) -> dict[int, int] | Violation:
-    """Return the write right before each get, and before each append that a get shows. Raises _AmbiguousError."""
+    """Map each get, and each append that a get observed, to the write directly before it, or return a violation.
+
+    Raises:
+        _AmbiguousError: A text can have been built in more than one way.
+    """
     key = _Key(ops, initial)
     follows: dict[int, _Way] = {}
     for place, f, text, begin, end in ops:

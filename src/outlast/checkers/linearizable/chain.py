@@ -1,12 +1,15 @@
-"""Sets that are only added to, and read whole: no search, O(n log n) beside the elements read.
+"""Decides linearizability without a search for grow-only sets whose reads return all elements.
 
-The reads must see ever larger sets. That gives each element the first read that saw it, and each op its stage: an
-element enters in the stage before the first read that saw it, one that no read saw in the last. The set is linearizable
-when no op of a later stage ended before one of an earlier stage began. An element that was added several times
-enters with the first of its adds; the others change nothing, and come after it.
+The sets that were read must form a chain under inclusion. This assigns each operation to a stage. An element
+is added in the stage before the first read that saw it, or in the last stage if no read saw it. The set is
+linearizable if no operation of a later stage completed before an operation of an earlier stage began.
 
-A crashed add whose element no read saw may be left out. Source: Emmi and Enea, "Sound, complete, and tractable
-linearizability monitoring for concurrent collections" (POPL 2018), on collections; the stages are ours.
+An element that was added several times takes effect with its first add. The other adds change nothing and
+come after it. A crashed add whose element no read saw can be ignored. The cost is O(n log n), plus the total
+size of the reads.
+
+Source: Emmi and Enea, "Sound, complete, and tractable linearizability monitoring for concurrent collections"
+(POPL 2018), on collections. The stages are Outlast's addition.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ _TEST = "ordering the sets that were read"
 
 
 def chain(model: Model, ops: Ops) -> Decision:
-    """Judge sets. Decides those from which nothing is removed."""
+    """Decide the sets from which nothing is removed."""
     mask = np.zeros(len(ops), dtype=np.bool_)
     happened = np.flatnonzero(ops.outcome != int(Outcome.FAIL))
     removes = ops.f_is("remove")
@@ -40,9 +43,16 @@ def chain(model: Model, ops: Ops) -> Decision:
 
 
 class _AddOnly:
-    """One set. begun, ended: by element, (when, op) of its first add and of the first that was acknowledged.
-    reads: acknowledged ones by completion, with the sizes of what they saw. Reads are decoded one at a time: all of
-    them together are the square of the set."""
+    """Checks one set.
+
+    Reads are decoded one at a time, because their total size is quadratic in the size of the set.
+
+    Attributes:
+        begun: For each element, the (position, operation index) of the earliest invocation of an add.
+        ended: For each element, the (position, operation index) of the earliest acknowledgement of an add.
+        reads: The acknowledged reads, in order of completion.
+        size: The number of elements that each read returned.
+    """
 
     def __init__(self, model: Model, ops: Ops) -> None:
         self.model, self.ops = model, ops
@@ -52,7 +62,11 @@ class _AddOnly:
         self.size: dict[int, int] = {}
 
     def judge(self, members: I64, *, removing: bool) -> Violation | None:
-        """Return why the set is not linearizable; of one with removes only what is plain to see."""
+        """Return why the set is not linearizable, or None.
+
+        If the set has removes, this checks only that each read returned a set of elements whose adds had
+        begun.
+        """
         f_names, codes = self.ops.f_names, self.ops.f[members].tolist()
         for op, code in zip(members.tolist(), codes, strict=True):
             if f_names[code] == "add":
@@ -97,7 +111,10 @@ class _AddOnly:
         return None
 
     def _out_of_order(self) -> Violation | None:
-        """Go through the stages; latest: the last beginning of an op in those before."""
+        """Walk through the stages in order, and return the first violation, or None.
+
+        ``latest`` is the (position, operation index) of the latest invocation in the earlier stages.
+        """
         latest = following = (-1, -1)
         seen: frozenset[Any] = frozenset()
         last_read = -1
@@ -112,7 +129,7 @@ class _AddOnly:
                 return Violation(message, op, (last_read,))
             entering = members - seen
             if entering or last_read < 0:
-                latest = following  # the reads of the stage before are all in
+                latest = following  # All reads of the previous stage have been processed.
                 for element in entering:
                     if (late := self._late(element, latest)) is not None:
                         return late
@@ -130,7 +147,7 @@ class _AddOnly:
         return next((late for late in unseen if late is not None), None)
 
     def _late(self, element: Hashable, latest: tuple[int, int]) -> Violation | None:
-        """Return the violation of an element that must enter after an op began, and was acknowledged before."""
+        """Return a violation if an element's add was acknowledged before ``latest``, which it must follow, began."""
         end, add = self.ended.get(element, (NEVER, -1))
         if end > latest[0]:
             return None

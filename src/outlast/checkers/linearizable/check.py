@@ -1,9 +1,12 @@
-"""The linearizability checker: is there one order of all acknowledged ops, within their times, that a single
-copy of the object could have run?
+"""The linearizability checker.
 
-What a test without search can decide, it decides. The objects that are left are searched in turn, a slice each, so
-that one hard key cannot keep a cheap illegal one from being found. Where a search is slow to get on, a rival
-method takes turns with it, and the first answer counts.
+A history is linearizable if a single copy of the object could have run all acknowledged operations in some
+order, with each taking effect between its invocation and its completion.
+
+The polynomial-time tests in polynomial.py run first and decide as many objects as they can. The remaining
+objects are searched round-robin, one slice of steps at a time, so that one hard key cannot hide an easy
+violation on another. If a search makes slow progress, it alternates with a second algorithm, called its
+rival, and the first answer wins. The worst case is exponential in the number of concurrent operations.
 """
 
 from __future__ import annotations
@@ -36,23 +39,23 @@ from outlast.history.op import NEVER, NONE, Ops, Outcome
 from outlast.history.wording import plural
 
 _SLICE_STEPS = 20_000
-"""Configurations between two looks at the clock and the memory: about 60 ms."""
+"""The number of configurations to explore between checks of the deadline and memory use. It takes about 60 ms."""
 
 
 _EXPLAINED_OPS = 20_000
-"""Objects up to this size are searched, for the explanation of what a test found."""
+"""When a polynomial test finds a violation, objects up to this size are also searched for a better explanation."""
 
 _EXPLAIN_STEPS = 200
-"""Configurations, beside two an op, that such a search may take."""
+"""That search may explore this many configurations, plus two per operation."""
 
 RIVALS: Final[dict[str, tuple[str, Callable[[ObjectHistory], Rival | None]]]] = {
     "queue": ("pairing enqueues with dequeues", search_pairs),
     **dict.fromkeys(("register", "cas-register", "multi-register", "set"), ("a SAT solver", solve)),
 }
-"""By model: the rival's name for a person, and how it starts."""
+"""For each model, the rival algorithm's name for messages and the function that starts it."""
 
 _HARD_STEPS = 5
-"""Configurations for each op placed so far, beyond which a search gets its rival."""
+"""A rival is started once the search has explored this many configurations per linearized operation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +73,6 @@ class Linearizable:
 
     @property
     def name(self) -> str:
-        """``linearizable``."""
         return "linearizable"
 
     def check(self, history: History, deadline: int) -> Finding:
@@ -88,7 +90,8 @@ class Linearizable:
             if self.initial is not None:
                 model = replace(model, initial=self.initial)
             if model.name == "queue" and "drain" in ops.f_names:
-                # A drain is many ops in one. What it took, and what came after, is balanced elsewhere.
+                # A drain is many dequeues in one operation. ``TotalQueue`` checks it and the operations after
+                # it.
                 ops = ops.until(int(ops.invoke_pos[ops.f_is("drain")].min(initial=NEVER)))
             refuse_unknown_functions(model, ops)
             decision = decide(model, ops)
@@ -152,7 +155,10 @@ def _passed(ops: Ops, decision: Decision | None, races: list[_Race]) -> str:
 
 
 def _violated(model: Model, ops: Ops, decision: Decision, deadline: int) -> Evidence:
-    """Return the evidence for what a test found: told as the search tells it where a short one finds it too."""
+    """Return the evidence for a violation that a polynomial test found.
+
+    If a short search finds a violation too, the evidence starts with the search's explanation.
+    """
     found = decision.violation
     assert found is not None
     code = int(ops.key[found.op])
@@ -174,7 +180,13 @@ def _violated(model: Model, ops: Ops, decision: Decision, deadline: int) -> Evid
 
 @dataclass(slots=True)
 class _Race:
-    """An object's search and its rival. winner: the rival's name if it answered first; unexplained: its answer."""
+    """An object's search and the rival algorithm that competes with it.
+
+    Attributes:
+        winner: The rival's name if it answered first, or else "".
+        unexplained: The rival's answer, which is the operations that no order explains.
+        rival_bytes: The memory that the rival uses.
+    """
 
     history: ObjectHistory
     winner: str = ""
@@ -183,10 +195,13 @@ class _Race:
     _rival: Rival | None = None
     _rival_asked: bool = False
     _lead_s: float = 0.0
-    """How much more processor time the search has had than its rival, which waits while it is ahead."""
+    """How much more CPU time the search has used than its rival. The rival is paused while this is negative."""
 
     def run(self) -> bool | None:
-        """Give each a slice; return whether the object is linearizable, None while that is open."""
+        """Run a slice of the search and of its rival.
+
+        Return whether the object is linearizable, or None if undecided.
+        """
         search, model = self.history.search, self.history.automaton.model
         began_s = time.thread_time()
         verdict = search.run(_SLICE_STEPS)
@@ -208,12 +223,16 @@ class _Race:
         return None
 
     def drop_rival(self) -> None:
-        """Free what the rival holds."""
+        """Stop the rival and free its memory."""
         self._rival, self.rival_bytes = None, 0
 
 
 def _search(races: list[_Race], deadline: int, memory_bytes_max: int) -> tuple[_Race, str | None] | None:
-    """Search all objects; None when all are linearizable, else the culprit and why it is undecided, if it is."""
+    """Search all objects round-robin, and return None if all are linearizable.
+
+    Otherwise return (race, None) for an object that is not linearizable, or (race, reason) for one that is
+    still undecided when time or memory runs out.
+    """
     waiting = deque(races)
     while waiting:
         current = waiting.popleft()
@@ -222,7 +241,7 @@ def _search(races: list[_Race], deadline: int, memory_bytes_max: int) -> tuple[_
             return current, None
         if verdict is None:
             waiting.append(current)
-            held = current.history.automaton.memory_bytes  # one for all objects
+            held = current.history.automaton.memory_bytes  # All objects share one automaton.
             held += sum(race.history.search.memory_bytes for race in waiting)
             if held > memory_bytes_max:
                 return current, f"the memory limit of {memory_bytes_max >> 20} MiB was reached"

@@ -1,4 +1,4 @@
-"""Says why an object is not linearizable: the longest prefix that is, and the op that cannot follow it."""
+"""Explains why an object is not linearizable, with its longest linearizable prefix and the operation that ends it."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ _PREFIX_STEPS = 100_000
 
 
 def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
-    """Return the evidence against an object whose search ended without a linearization.
+    """Return the evidence for an object whose search found no linearization.
 
-    Names the op whose return no configuration survived, the states that were left, one linearization of all
-    that returned before it (its end), and what was open with it. Source: Knossos' analysis, :final-paths.
+    The evidence names the blocked operation, whose completion no configuration got past, and the states that
+    were possible at that point. It also lists the operations concurrent with that completion, and the end of
+    one linearization of everything that completed earlier. Source: Knossos' analysis, :final-paths.
     """
     search = culprit.search
     blocked = search.returned.index(search.furthest) if search.furthest != OPEN else len(culprit.ops) - 1
@@ -60,7 +61,12 @@ def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
 
 
 def explain_answers(culprit: ObjectHistory, ops: Ops, unexplained: tuple[int, ...], method: str) -> Evidence:
-    """Return the evidence of a rival of the search. unexplained: the ops that it blames. method: its name."""
+    """Return the evidence for a violation that a rival algorithm found.
+
+    Args:
+        unexplained: The operations that no order explains, according to the rival.
+        method: The rival's name.
+    """
     calls = {span.op: span.call for span in culprit.spans()}
     shown = unexplained[-_SHOWN_OPS:]
     listed = ", ".join(f"op {op} ({describe(ops, op, calls[op])})" for op in shown)
@@ -78,7 +84,10 @@ def explain_answers(culprit: ObjectHistory, ops: Ops, unexplained: tuple[int, ..
 
 
 def _prefix_linearization(culprit: ObjectHistory, deadline: int) -> list[tuple[int, int]]:
-    """Return one linearization, as (op, call), of what returned before the blocked op."""
+    """Return one linearization of the operations that completed before the blocked one, as (index, call) pairs.
+
+    The list is empty if none is found within the step budget and the deadline.
+    """
     search = culprit.search
     end = bisect.bisect_left(search.invoked, search.furthest, hi=len(culprit.ops))
     must = [i for i in range(end) if search.returned[i] < search.furthest]
@@ -114,7 +123,7 @@ def _prefix_linearization(culprit: ObjectHistory, deadline: int) -> list[tuple[i
 
 
 def describe(ops: Ops, number: int, call: Call) -> str:
-    """Return what an op did, for a person: ``process 3 read 4 from pg-node-2``."""
+    """Describe an operation for a message, such as ``process 3 read 4 at pg-node-2``."""
     value = call.value
     if isinstance(value, tuple) and call.f == "cas":
         expected = written(value[0])

@@ -1,15 +1,20 @@
-"""Queues in which each element is enqueued once: no search, O(n log n).
+"""Decides linearizability without a search for queues in which each element is enqueued once.
 
-Such a queue is linearizable when each element comes out at most once and not before it goes in; when no two come out
-in the wrong order (a went in before b did, and b came out before a, or a never did); and when each answer of "empty"
-has a moment at which no element is surely there.
+Such a queue is linearizable if all of the following hold:
 
-A crashed enqueue whose element never came out may be left out. A crashed dequeue may have taken any element that never
-came out: with enough of those ops, and early enough, the missing elements do no harm. Where answers of "empty"
-compete for crashed dequeues, only the search decides.
+- Each element is dequeued at most once, and not before it is enqueued.
+- No two elements are out of order. They are if a was enqueued before b, and b was dequeued before a or a was
+  never dequeued.
+- During each dequeue that returned "empty", there is a moment at which no element is certainly in the queue.
 
-Sources: Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013); Bouajjani, Emmi, Enea
-and Hamza, "On reducing linearizability to state reachability" (ICALP 2015). Crashed dequeues are ours.
+A crashed enqueue whose element was never dequeued can be ignored. A crashed dequeue may have removed any
+element that was never seen again, so missing elements are allowed if enough crashed dequeues began early
+enough. If "empty" results compete for the crashed dequeues, the queue is left to the search. The cost is O(n
+log n).
+
+Sources: Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013); Bouajjani,
+Emmi, Enea and Hamza, "On reducing linearizability to state reachability" (ICALP 2015). The handling of
+crashed dequeues is Outlast's addition.
 """
 
 from __future__ import annotations
@@ -25,7 +30,7 @@ _TEST = "ordering the uniquely enqueued elements"
 
 
 def fifo(model: Model, ops: Ops) -> Decision:
-    """Judge queues. Decides those whose elements were each enqueued once, where crashed dequeues allow it."""
+    """Decide the queues whose elements were each enqueued once, unless crashed dequeues leave the result open."""
     stays = Stays.of(ops, intervals(model, ops), "enqueue", "dequeue")
     if isinstance(stays, Violation):
         return Decision(_TEST, np.zeros(len(ops), dtype=np.bool_), stays)
@@ -38,7 +43,10 @@ def fifo(model: Model, ops: Ops) -> Decision:
 
 
 def _due(stays: Stays) -> I64:
-    """Return by element the first end of a dequeue of one that surely went in after it."""
+    """Return the time by which each element must have been dequeued.
+
+    That is the earliest completion of a dequeue of any element that was certainly enqueued after it.
+    """
     by_begin = np.argsort(stays.into_begin, kind="stable")
     never = int(stays.ops.last.max()) + 1
     earliest = np.append(np.minimum.accumulate(stays.out_end[by_begin][::-1])[::-1], never)
@@ -46,7 +54,7 @@ def _due(stays: Stays) -> I64:
 
 
 def _wrong_order(stays: Stays, due: I64) -> Violation | None:
-    """Return an element that came out, but only after one that went in later."""
+    """Return a violation if an element was dequeued only after one that was enqueued later."""
     wrong = np.flatnonzero((stays.out >= 0) & (due < stays.out_begin))
     return (
         _overtaken(stays, int(wrong[np.argmin(due[wrong])]), due, "was dequeued later")
@@ -71,13 +79,15 @@ def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
 
 
 def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
-    """Return how many crashed dequeues of each object began before a place."""
+    """Return, for each object in ``key``, how many of its crashed dequeues began before the time in ``wanted``."""
     begun = np.sort(stays.ops.begin[stays.crashed])
     return np.searchsorted(begun, wanted) - np.searchsorted(begun, stays.ops.first[key])
 
 
 def _short(stays: Stays, due: I64, missing: Mask) -> I64:
-    """Return the elements that never came out, were due, and for which too few crashed dequeues began in time."""
+    """Return the missing elements that were due to be dequeued, but for which too few crashed dequeues began
+    in time.
+    """
     key = stays.ops.key[stays.into]
     late = np.flatnonzero(missing & (due < stays.ops.last[key]))
     late = late[np.lexsort((due[late], key[late]))]
@@ -93,7 +103,10 @@ def _too_few(stays: Stays, due: I64, missing: Mask) -> Violation | None:
 
 
 def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:
-    """Return an answer of "empty" while something was surely there; note the objects where it is not sure."""
+    """Return a violation if a dequeue returned "empty" while some element was certainly in the queue.
+
+    Objects for which this cannot be determined are marked in ``stays.undecided``.
+    """
     if not len(stays.empties):
         return None
     ops = stays.ops
@@ -103,7 +116,8 @@ def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:
     sure = free < end
     if sure.all():
         return None
-    # The others need crashed dequeues for all that is missing by then.
+    # The other "empty" results need a crashed dequeue for every missing element that had been enqueued by
+    # then.
     places = np.arange(len(all_covered))
     object_of = np.maximum(np.searchsorted(ops.first, places, side="right") - 1, 0)
     gone = _in_time(stays, places + 1, object_of)

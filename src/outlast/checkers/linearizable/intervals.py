@@ -1,7 +1,8 @@
-"""The ops of all objects as columns on one time line, for tests that need no search.
+"""A columnar form of the operations of all objects on one time axis, for the tests that need no search.
 
-The objects' histories are laid one after another, so that a test looks at all of them at once: ops of different
-objects never overlap, and an op that never ends ends with its object.
+The objects' histories are laid end to end, so that a test can process all of them at once. Operations on
+different objects never overlap, and an operation that never completes ends at the end of its object's
+history.
 """
 
 from __future__ import annotations
@@ -19,16 +20,21 @@ from outlast.history.op import I64, NONE, Mask, Ops, Outcome
 from outlast.history.values import written
 
 UNSAID: Final = -1
-"""Code of a value that the client was not told."""
+"""The code for a value that the client did not receive."""
 
 NIL: Final = 0
-"""Code of nil."""
+"""The code for nil."""
 
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """Why an object is not linearizable. message: one sentence. op: the op that shows it. others: the ops that it
-    contradicts. All by their numbers in the history."""
+    """Why an object is not linearizable.
+
+    Attributes:
+        message: The explanation, in one sentence.
+        op: The history index of the operation that shows the violation.
+        others: The history indices of the operations that it contradicts.
+    """
 
     message: str
     op: int
@@ -37,8 +43,13 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """What a test without search says. test: its name, for a person. decided: by op of the history, whether its
-    object is shown to be linearizable. violation: of the first object that is not."""
+    """The result of a test that needs no search.
+
+    Attributes:
+        test: The name of the test, for messages.
+        decided: For each operation in the history, whether its object was proved linearizable.
+        violation: The first violation that was found, or None.
+    """
 
     test: str
     decided: Mask
@@ -47,7 +58,12 @@ class Decision:
 
 @dataclass(frozen=True, slots=True)
 class Values:
-    """The values of a history by code. numbers: integers, ascending, codes from 1 on. others: code by value."""
+    """The integer codes of a history's values.
+
+    Attributes:
+        numbers: The integer values in ascending order. Their codes start at 1.
+        others: The code of each other value.
+    """
 
     numbers: I64
     others: dict[Hashable, int]
@@ -56,7 +72,7 @@ class Values:
         return len(self.numbers) + len(self.others) + 1
 
     def code(self, value: Hashable) -> int:
-        """Return the code of a value, one of no value where it does not occur. O(log n)."""
+        """Return the code of a value, or an unused code if the value does not occur in the history. O(log n)."""
         if value is None:
             return NIL
         if value == UNKNOWN:
@@ -67,7 +83,7 @@ class Values:
         return self.others.get(value, len(self))
 
     def name(self, code: int) -> str:
-        """Return how the value of a code is written for a person."""
+        """Format the value with this code for a message."""
         if code == NIL:
             return "nil"
         if code <= len(self.numbers):
@@ -77,12 +93,20 @@ class Values:
 
 @dataclass(frozen=True, slots=True)
 class Intervals:
-    """The ops that may have happened, ordered by object and beginning.
+    """The operations that may have taken effect, one per row, ordered by object and then by invocation.
 
-    op: number in the history. key: the object's number. begin, end: on the common line, distinct. f: index into
-    the history's f_names. value: code of the value, NIL, UNSAID, or positive. expected: for a cas, of what it
-    expects, else UNSAID. odd: of a form that only the search takes. acked: whether it was acknowledged.
-    first, last: by object, before and after all its events.
+    Attributes:
+        op: The operation's index in the history.
+        key: The number of its object.
+        begin: Its invocation on the common time axis, on which all recorded events have distinct times.
+        end: Its completion on that axis, or its object's ``last`` if it was not acknowledged.
+        f: Its function, as an index into the history's ``f_names``.
+        value: The code of its value, which is NIL, UNSAID or positive.
+        expected: The code of the value that a compare-and-set expects, or else UNSAID.
+        odd: Whether it has a form that only the search supports.
+        acked: Whether it was acknowledged.
+        first: For each object, a time before all its events.
+        last: For each object, a time after all its events.
     """
 
     op: I64
@@ -102,35 +126,36 @@ class Intervals:
         return len(self.op)
 
     def only(self, chosen: Mask | slice) -> Intervals:
-        """Return the chosen ops. O(n)."""
+        """Return only the chosen rows. O(n)."""
         if not isinstance(chosen, slice) and chosen.all():
             return self
         columns = ("op", "key", "begin", "end", "f", "value", "expected", "odd", "acked")
         return replace(self, **{each: getattr(self, each)[chosen] for each in columns})
 
     def cell(self, value: I64) -> I64:
-        """Return one number for each op's object and a value code of it, −1 where the value is unsaid."""
+        """Combine each row's object and value code into one number, called a cell. An UNSAID value gives −1."""
         return np.where(value < 0, -1, self.key * (len(self.values) + 1) + value)
 
     def name(self, cell: int) -> str:
-        """Return how the value of a cell is written for a person."""
+        """Format the value of a cell for a message."""
         return self.values.name(cell % (len(self.values) + 1))
 
 
 def intervals(model: Model, ops: Ops) -> Intervals:
-    """Return the ops that may have happened. Raises ValueError for a payload that is no JSON. O(n log n)."""
+    """Build the ``Intervals`` of a history. Raise ValueError if a payload is not valid JSON. O(n log n)."""
     chosen = np.flatnonzero(ops.outcome != int(Outcome.FAIL))
     keys, key = np.unique(ops.key[chosen], return_inverse=True)
     order = np.argsort(key, kind="stable")
     chosen, key = chosen[order], key[order]
-    n, never = len(chosen), ops.outcome[chosen] != int(Outcome.OK)  # the end of a crashed op ends nothing
+    # A crashed operation may take effect at any later time.
+    n, never = len(chosen), ops.outcome[chosen] != int(Outcome.OK)
     places = ops.complete_pos[chosen[~never]]
     last = int(max(places.max(initial=0), ops.invoke_pos[chosen].max(initial=0)))
     span = last + 3
     begin = ops.invoke_pos[chosen] + key * span + 1
     end = np.where(never, span - 1, ops.complete_pos[chosen] + 1) + key * span
     first = np.arange(len(keys)) * span
-    if len(keys) > 1:  # dense again, so that places can be multiplied without overflow
+    if len(keys) > 1:  # Renumber the times consecutively, so that they can be multiplied without overflow.
         marks = np.concatenate([begin, end[~never], first, first + span - 1])
         by_place = np.argsort(marks, kind="stable")
         rank = np.empty(len(marks), dtype=np.int64)
@@ -160,16 +185,16 @@ def intervals(model: Model, ops: Ops) -> Intervals:
 
 
 def _codes(model: Model, ops: Ops, chosen: I64) -> tuple[I64, I64, Mask, Values]:
-    """Return (value, expected, odd) of the chosen ops as codes, and the values."""
+    """Return the ``value``, ``expected`` and ``odd`` columns for the chosen operations, and their value codes."""
     plain, numbers = ops.value[chosen], ops.value[chosen] != NONE
-    odd = ops.f_is("cas")[chosen]  # until it is seen to be [expected new]
+    odd = ops.f_is("cas")[chosen]  # Cleared below for each cas that has the form [expected new].
     calls: dict[tuple[int, str], int] = {}
     texts = ops.payload or ()
     which = [
         -1 if (text := texts[op]) is None else calls.setdefault((f, text), len(calls))
         for op, f in (zip(chosen.tolist(), ops.f[chosen].tolist(), strict=True) if texts else ())
     ]
-    said: list[Hashable] = []  # by call, what it expects and then its value
+    said: list[Hashable] = []  # Two entries for each distinct call: the expected value, then the value.
     for f, text in calls:
         value = decode(model.name, ops.f_names[f], None, text)
         if ops.f_names[f] != "cas":
@@ -198,12 +223,12 @@ def _is_small(value: Hashable) -> bool:
 
 
 def functions(ops: Ops, *names: str) -> list[int]:
-    """Return the codes of functions, those that occur."""
+    """Return the codes of those named functions that occur in the history."""
     return [code for code, name in enumerate(ops.f_names) if name in names]
 
 
 def twice(cells: I64, among: Mask) -> Mask:
-    """Return the mask of those among ops whose cell another one among them has too. O(n log n)."""
+    """Return the mask of the rows in ``among`` whose cell occurs more than once in ``among``. O(n log n)."""
     found, counts = np.unique(cells[among], return_counts=True)
     if len(found) == int(among.sum()):
         return np.zeros(len(cells), dtype=np.bool_)
@@ -213,10 +238,14 @@ def twice(cells: I64, among: Mask) -> Mask:
 def unheard_of(
     ops: Intervals, seen: tuple[I64, I64], cells: I64, makers: Mask, verbs: tuple[str, str]
 ) -> Violation | None:
-    """Return what was seen and nobody had begun to make; None when there is no such thing.
+    """Return a violation if an operation saw a value that no operation had begun to write, or else None. O(n
+    log n).
 
-    seen: cells, and the places of the ops that saw them. cells: by op. makers: the ops that make their cell's
-    value. verbs: what those that see and those that make do, for the message. O(n log n).
+    Args:
+        seen: The cells that were seen, and the rows of the operations that saw them.
+        cells: The cell of each row.
+        makers: The mask of the rows that write their cell's value.
+        verbs: The verbs for seeing and for writing a value, for the message.
     """
     wanted, places = seen
     makes = np.flatnonzero(makers)
@@ -243,7 +272,12 @@ def unheard_of(
 
 
 def chains(follows: I64) -> tuple[I64, I64]:
-    """Return for each element the first of its chain and its distance; in a circle, one that follows another."""
+    """Return the head of each element's chain and its distance from that head, computed by pointer jumping.
+
+    Args:
+        follows: The predecessor of each element, or the element itself if it is a head. For an element in a
+            cycle, the result is an element that is not a head.
+    """
     root, depth = follows.copy(), (follows != np.arange(len(follows))).astype(np.int64)
     for _ in range(max(1, len(follows)).bit_length() + 1):
         further = root[root]

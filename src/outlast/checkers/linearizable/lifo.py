@@ -1,15 +1,21 @@
-"""Stacks in which each element is pushed once: no search.
+"""Decides linearizability without a search for stacks in which each element is pushed once.
 
-An element whose push and pop overlap can be pushed and popped at one moment, and disturbs nobody. Of the others, those
-whose stays touch lie on each other, and one of them at the bottom: its push began before any other had surely gone in,
-and its pop ended after any other had begun to be surely out. Whichever can be the bottom may be it, for the others can
-move up; without it the rest is judged likewise. The stack was empty where no element was surely there.
+An element whose push and pop overlap can be pushed and popped at the same instant, so it affects no other.
+Each remaining element has an interval in which it is certainly on the stack, and elements whose intervals
+overlap form a pile. One of them must be at the bottom: its push began before any other push completed, and
+its pop completed after every other pop began. Any element that qualifies can be chosen, because the others
+can move up. The test removes it and checks the rest of the pile in the same way. A pop may return "empty"
+only at a moment when no element is certainly on the stack.
 
-A crashed push whose element never came out may be left out. Crashed pops are taken to have removed what never came out
-and was in the way first. Where that leaves a violation, they may have removed something else, and the search decides.
+A crashed push whose element was never popped can be ignored. Crashed pops are assumed to have removed the
+missing elements, starting with those that block another operation first. If a violation remains, they may
+have removed other elements instead, so the stack is left to the search.
 
-Source: Bouajjani, Emmi, Enea and Hamza, "On reducing linearizability to state reachability" (ICALP 2015), on stacks;
-taking the bottom away is ours.
+Each level of nesting takes one pass over its pile, so the worst case is O(n²). The test gives up after
+``_WORK_MAX`` steps.
+
+Source: Bouajjani, Emmi, Enea and Hamza, "On reducing linearizability to state reachability" (ICALP 2015), on
+stacks. Removing the bottom element is Outlast's addition.
 """
 
 from __future__ import annotations
@@ -27,11 +33,14 @@ from outlast.history.op import I64, Ops
 
 _TEST: Final = "ordering the uniquely pushed elements"
 _WORK_MAX: Final = 300_000_000
-"""Elements looked at, about 5 s: a stack as deep as the history is long is looked at again for each of them."""
+"""The maximum number of element visits, which take about 5 s.
+
+A stack that is as deep as the history is long needs a quadratic number of visits.
+"""
 
 
 def lifo(model: Model, ops: Ops) -> Decision:
-    """Judge stacks. Decides those whose elements were each pushed once, where no crashed pop may have mattered."""
+    """Decide the stacks whose elements were each pushed once, unless crashed pops leave the result open."""
     stays = Stays.of(ops, intervals(model, ops), "push", "pop")
     if isinstance(stays, Violation):
         return Decision(_TEST, np.zeros(len(ops), dtype=np.bool_), stays)
@@ -44,8 +53,11 @@ def lifo(model: Model, ops: Ops) -> Decision:
 
 
 def _before_empties(stays: Stays, key: int) -> list[int]:
-    """Let an object's crashed pops, the earliest first, take out what never came out before the stack was seen empty.
-    Return where those that are left began."""
+    """Assign an object's crashed pops, earliest first, to the missing elements that precede an "empty" result.
+
+    This updates ``stays.out_begin``, and returns the invocation times of the crashed pops that remain
+    unassigned.
+    """
     ops = stays.ops
     pops = np.sort(ops.begin[stays.crashed[ops.key[stays.crashed] == key]])
     missing = np.flatnonzero((ops.key[stays.into] == key) & (stays.out < 0))
@@ -59,11 +71,11 @@ def _before_empties(stays: Stays, key: int) -> list[int]:
 
 
 _Found = Iterator[tuple[int, Violation | None]]
-"""Objects, and what is wrong there; None where the test gave up."""
+"""Pairs of an object's number and its violation. The violation is None if the test gave up on that object."""
 
 
 def _never_empty(stays: Stays) -> _Found:
-    """Yield answers of "empty" while something was surely there."""
+    """Yield a violation for each pop that returned "empty" while some element was certainly on the stack."""
     free = next_free(stays.covered(np.ones(len(stays.into), dtype=np.bool_)) == 0)
     begin, end = stays.ops.begin[stays.empties], stays.ops.end[stays.empties]
     for place in stays.empties[free[begin] >= end].tolist():
@@ -71,8 +83,11 @@ def _never_empty(stays: Stays) -> _Found:
 
 
 def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
-    """Yield elements that lie on each other, and none of them can be the bottom. pops: by object, where crashed ones
-    began that have taken nothing yet."""
+    """Yield a violation for each pile in which no element can be at the bottom.
+
+    Args:
+        pops: For each object, the invocation times of the crashed pops that are still unassigned.
+    """
     begin, end = stays.into_begin, stays.into_end
     out_begin, out_end = stays.out_begin, stays.out_end + (stays.out < 0)
     lasting = np.flatnonzero(end < out_begin)
@@ -93,7 +108,8 @@ def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
             bottom = (begin[pile] < end[pile[0]]) & (out_end[pile] > reach[high - 1])
             key = int(stays.ops.key[stays.into[pile[0]]])
             if not bottom.any():
-                # What never came out lies on the first, which did.
+                # Missing elements may be blocking the first one, which was popped. Let crashed pops remove
+                # them.
                 missing = pile[out_begin[pile] == stays.ops.last[key]]
                 spare = pops.get(key, [])
                 count = min(

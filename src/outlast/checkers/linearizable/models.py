@@ -1,11 +1,15 @@
-"""Sequential specifications: what each object does when nothing is concurrent.
+"""Sequential specifications, which define how each object behaves without concurrency.
 
-A model is pure: ``step(state, call)`` gives the next state, or None when the call cannot have happened in it.
-States and calls are hashable. A state of None is legal, so the answer is wrapped: ``(state,)`` or None.
-Sources: knossos.model (register, cas-register, mutex, multi-register; a read of nil there is a read of
-something unknown), Porcupine's etcd and kv models, Herlihy and Wing (TOPLAS 1990) for the FIFO queue.
-Mutexes with owners and semaphores are those of Jepsen's Hazelcast tests; an owner is the op's value, or the
-client that it names, and else the process.
+A model is a pure function: ``step(state, call)`` returns the next state, or None if the call is illegal in
+that state. None is also a legal state, so the next state is wrapped in a tuple, ``(state,)``. States and
+calls are hashable.
+
+For a mutex with owners, the owner is the operation's value or the client that the value names, or else the
+process.
+
+Sources: knossos.model for register, cas-register, mutex and multi-register (in which a read of nil is a read
+of an unknown value); Porcupine's etcd and kv models; Herlihy and Wing (TOPLAS 1990) for the FIFO queue;
+Jepsen's Hazelcast tests for mutexes with owners and for semaphores.
 """
 
 from __future__ import annotations
@@ -22,10 +26,10 @@ State = Hashable
 Next = tuple[State] | None
 
 UNKNOWN: Final = Atom("unknown")
-"""The value of a read that was not told what it saw."""
+"""The value of a read whose result is unknown."""
 
 _SHORT: Final = 64
-"""Characters of a payload that is worth remembering."""
+"""Decoded payloads are cached if they are shorter than this many characters."""
 
 _READS: Final = frozenset({"r", "read", ":r", ":read"})
 WRITES: Final = frozenset({"w", "write", ":w", ":write"})
@@ -33,7 +37,7 @@ WRITES: Final = frozenset({"w", "write", ":w", ":write"})
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """What a client asked and was told. f: the function. value: its value, hashable. Equal calls do the same."""
+    """A function name and its hashable argument or result. Equal calls have the same effect."""
 
     f: str
     value: Hashable
@@ -59,7 +63,11 @@ class Model:
     owned: bool = False
 
     def is_pure(self, call: Call) -> bool:
-        """Whether the call only reads: it leaves every state as it is, or binds what was never written."""
+        """Return whether the call only reads.
+
+        Such a call leaves the state unchanged, except that it may fix the value of a register that was never
+        written.
+        """
         if self.name == "multi-register" and isinstance(call.value, tuple):
             return all(isinstance(mop, tuple) and mop and mop[0] in _READS for mop in call.value)
         return call.f in self.pure or (call.f == "cas" and is_miss(call))
@@ -70,7 +78,7 @@ class Model:
 
 
 def is_miss(call: Call) -> bool:
-    """Whether a cas was served and missed: its value is (expected,) only."""
+    """Return whether a cas completed but its comparison failed. Its value is then only ``(expected,)``."""
     return isinstance(call.value, tuple) and len(call.value) == 1
 
 
@@ -92,8 +100,11 @@ def _cas_register(state: Any, call: Call) -> Next:
 
 
 def _multi_register(state: frozenset[tuple[Any, Any]], call: Call) -> Next:
-    """A map of registers. A register that was never written may hold anything until a read shows what: the
-    first values are the test's choice and no history carries them."""
+    """Apply a call to a map of registers.
+
+    A register that was never written may hold any value until a read reveals it, because each test chooses
+    its own initial values and histories do not record them.
+    """
     if call.value == UNKNOWN or call.value is None:
         return (state,)
     registers = dict(state)
@@ -128,7 +139,7 @@ def _owner_mutex(state: Hashable, call: Call) -> Next:
 
 
 def _reentrant_mutex(state: tuple[Hashable, int] | None, call: Call) -> Next:
-    """Held by its owner as often as it was acquired, and free when it was released as often."""
+    """Apply a call to a mutex that is free once its owner has released it as often as it acquired it."""
     if state is None:
         return ((call.value, 1),) if call.f == "acquire" else None
     owner, held = state
@@ -140,7 +151,7 @@ def _reentrant_mutex(state: tuple[Hashable, int] | None, call: Call) -> Next:
 
 
 def _semaphore(state: int, call: Call) -> Next:
-    """Permits that are free. A release is always legal, as Dijkstra's V is."""
+    """Apply a call to the number of free permits. A release is always legal, like Dijkstra's V."""
     permits = 1 if call.value is None else call.value
     if type(permits) is not int or permits < 0:
         raise ValueError(f"expected a number of permits, got {permits!r}")
@@ -294,10 +305,14 @@ MODELS: Final[dict[str, Model]] = {
 
 
 def decode(model: str, f: str, value: int | None, payload: str | None) -> Hashable:
-    """Return the value of a call.
+    """Decode the value of a call.
 
-    value: the op's integer, None when it has none. payload: its JSON text, which goes before value. A read
-    without either is UNKNOWN; ``[null]`` is how Porcupine's logs say that a read saw nil.
+    A read with neither a value nor a payload is UNKNOWN. Porcupine's logs use ``[null]`` for a read that saw
+    nil.
+
+    Args:
+        value: The operation's integer value, or None.
+        payload: The operation's JSON text, which takes precedence over ``value``.
     """
     if payload is None:
         return UNKNOWN if value is None and f in ("read", "get", "dequeue", "pop") else value
@@ -312,7 +327,7 @@ def _decode(model: str, f: str, payload: str) -> Hashable:
         members = frozenset(freeze(item) for item in decoded)
         return members if len(members) == len(decoded) else freeze(decoded)
     if model == "multi-register" and isinstance(decoded, dict):
-        # {register value, …}, as Knossos has it for reads and writes.
+        # Knossos writes reads and writes as a map, {register value, …}.
         return tuple((f, map_key(key), freeze(item)) for key, item in decoded.items())
     return freeze(decoded)
 

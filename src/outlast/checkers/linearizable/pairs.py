@@ -1,9 +1,14 @@
-"""A search for queues whose elements repeat, which never holds the contents of the queue.
+"""A linearizability search for queues with repeated elements that does not track the contents of the queue.
 
-The general search has to order overlapping enqueues long before a dequeue shows whether it was right. In a FIFO queue
-the k-th dequeue takes the k-th enqueue, so this one places the two together, and a configuration is only which ops are
-left. A pair may come next when both began before any dequeue that is left returned, and the enqueue before any enqueue
-that is left returned. "Empty" may be answered when, in addition, no enqueue that is left has had to take effect.
+The general search must order overlapping enqueues long before a dequeue shows whether that order was right.
+In a FIFO queue, the k-th dequeue removes the element of the k-th enqueue. This search therefore linearizes
+the two as a pair, and a configuration only needs to record which operations remain.
+
+A pair can come next if both operations began before any remaining dequeue completed, and the enqueue began
+before any remaining enqueue completed. A dequeue can return "empty" if, in addition, no remaining enqueue
+must already have taken effect.
+
+The search is depth-first. In the worst case, it is exponential in the number of concurrent operations.
 """
 
 from __future__ import annotations
@@ -18,11 +23,17 @@ from outlast.checkers.linearizable.search import OPEN
 _SLICE: Final = 10_000
 _CONFIGURATION_BYTES: Final = 600
 _Done = tuple[int, int]
-"""Which ops of a list are placed: all below the first number, and from there on the bits of the second."""
+"""The linearized operations of a list, as (low, mask): all below index ``low``, and ``low + i`` if bit i is set."""
 
 
 class _Configuration(NamedTuple):
-    """used: crashed enqueues, as bits. taken: how many crashed dequeues. time: the latest invocation of all placed."""
+    """A state of the search.
+
+    Attributes:
+        used: A bit mask of the crashed enqueues that have been used.
+        taken: The number of crashed dequeues that have been used.
+        time: The latest invocation among the linearized operations.
+    """
 
     enqueued: _Done
     dequeued: _Done
@@ -32,7 +43,11 @@ class _Configuration(NamedTuple):
 
 
 def search_pairs(queue: ObjectHistory) -> Rival | None:
-    """Return the search of one queue; None when nil is enqueued, which cannot be told from "empty"."""
+    """Return the search for one queue, or None if it does not apply.
+
+    It does not apply if nil is enqueued, because dequeuing it looks the same as "empty", or if a crashed
+    dequeue has a known value.
+    """
     spans = queue.spans()
     if any(span.call.f == "enqueue" and span.call.value is None for span in spans):
         return None
@@ -54,7 +69,7 @@ class _Pairs:
             self._crashed_with[span.call.value] = self._crashed_with.get(span.call.value, 0) | 1 << place
 
     def run(self) -> Rival:
-        """Search depth first. Exponential in the ops open at once at worst."""
+        """Search depth first, and yield the memory use after each slice of steps."""
         waiting = [_Configuration((0, 0), (0, 0), 0, 0, -1)]
         seen: dict[tuple[_Done, _Done], list[_Configuration]] = {}
         steps, blocked = 0, (-1, -1)
@@ -75,7 +90,7 @@ class _Pairs:
         return (blocked[1],)
 
     def _following(self, now: _Configuration, dequeues: list[tuple[int, Span]]) -> Iterator[_Configuration]:
-        """Yield where one more dequeue leads, the most promising first."""
+        """Yield the configurations that linearizing one more dequeue leads to, the most promising first."""
         enqueued, dequeued, used, taken, time = now
         enqueues = _next(self._enqueues, enqueued)
         enqueue_due, dequeue_due = enqueues[0][1].end if enqueues else OPEN, dequeues[0][1].end
@@ -83,7 +98,7 @@ class _Pairs:
             if span.call.value is None and max(time, span.begin) < enqueue_due:
                 yield _Configuration(enqueued, _with(dequeued, place), used, taken, max(time, span.begin))
                 return
-        first: dict[Hashable, tuple[int, Span]] = {}  # of equal enqueues, the one that returns first
+        first: dict[Hashable, tuple[int, Span]] = {}  # For each value, the enqueue that completes first.
         for place, span in enqueues:
             if span.begin < dequeue_due:
                 first.setdefault(span.call.value, (place, span))
@@ -91,7 +106,8 @@ class _Pairs:
         with_crashed = []
         for place, span in dequeues:
             value = span.call.value
-            # One that returns later than an equal one can only help by beginning earlier, before an "empty".
+            # A dequeue that completes later than an equal one is worth trying only if it began earlier,
+            # because that may allow an "empty" result.
             if begun.get(value, OPEN) <= max(span.begin, time, enqueue_due) and value in begun:
                 continue
             begun[value] = span.begin
@@ -117,7 +133,7 @@ class _Pairs:
 
 
 def _next(spans: list[Span], done: _Done) -> list[tuple[int, Span]]:
-    """Return the ops that may come next, with their places, in the order of their returns."""
+    """Return (index, span) for each operation that may come next, in order of completion."""
     place, mask = done
     found, due = [], OPEN
     while place < len(spans) and spans[place].begin < due:

@@ -1,4 +1,4 @@
-"""Which models have a test that needs no search, and what it says of a history."""
+"""Selects and runs a model's polynomial-time linearizability test, if it has one."""
 
 from __future__ import annotations
 
@@ -22,13 +22,14 @@ TESTS: Final[dict[str, Callable[[Model, Ops], Decision]]] = {
     "stack": lifo,
     "set": chain,
 }
-"""By model. A test decides the objects that it can, for certain, and leaves the others to the search."""
+"""The test for each model. A test decides only the objects that it is certain of, and leaves the rest to the search."""
 
 
 def decide(model: Model, ops: Ops) -> Decision | None:
-    """Return what the model's test says; None where it has none or there is nothing to judge.
+    """Run the model's test. Return None if it has no test or no operation may have taken effect. O(n log n).
 
-    Raises ValueError or TypeError for a value that the model cannot take. O(n log n).
+    Raises:
+        ValueError, TypeError: The model does not accept a value.
     """
     known = MODELS.get(model.name)
     if model.name not in TESTS or known is None or known.step is not model.step:

@@ -1,7 +1,8 @@
-"""From the ops of a history to one search an object.
+"""Splits a history into objects and prepares a linearizability search for each.
 
-Ops that failed, and reads that were told nothing, are left out. Ops on different keys are independent objects
-where the model says so (Herlihy and Wing's locality; Horn and Kroening's P-compositionality).
+Operations that failed and reads without a result are omitted. Each key is an independent object and is
+searched separately (Herlihy and Wing's locality; Horn and Kroening's P-compositionality). Preparation takes
+O(n log n) time.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ from outlast.history.op import I64, NONE, Mask, Ops, Outcome
 from outlast.history.values import Atom, freeze
 
 UNOBSERVED: Final = Atom("a value that is never read")
-"""Stands for every value of a crashed write that no read and no cas ever names."""
+"""Replaces the value of a crashed write if no read returns that value and no cas expects it."""
 
 
 _STATE_BYTES: Final = 400
 _TRANSITION_BYTES: Final = 100
-"""What a state costs beside itself, and a transition, measured with CPython 3.11."""
+"""The memory overhead of a state, excluding its value, and the size of a transition. Measured with CPython 3.11."""
 
 
 class UnknownFunctionError(HistoryError):
@@ -35,10 +36,14 @@ class UnknownFunctionError(HistoryError):
 
 @dataclass(slots=True)
 class Automaton:
-    """A model's states and calls as small integers, its transitions memoised.
+    """A model whose states and calls are coded as small integers, with memoised transitions.
 
-    calls: by code, those that never change a state first (n_pure of them). states: by code, the first is the
-    initial one.
+    Attributes:
+        calls: The calls, indexed by code. The pure calls, which only read, come first.
+        n_pure: The number of pure calls.
+        states: The states, indexed by code. The initial state has code 0.
+        rows: The transition table. See ``Search``.
+        targets: Shortcuts for the table. See ``Search``.
     """
 
     model: Model
@@ -48,9 +53,9 @@ class Automaton:
     rows: list[TransitionRow] = field(default_factory=list)
     targets: list[int] = field(default_factory=list)
     only_grows: bool = False
-    """Whether the states are numbers that no call lessens."""
+    """Whether the states are numbers that no call decreases."""
     memory_bytes: int = 0
-    """About what states and transitions hold."""
+    """The approximate memory use of the states and transitions."""
     _codes: dict[Hashable, int] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -87,13 +92,22 @@ class Automaton:
 
 
 def _size(state: Hashable) -> int:
-    """Return about the bytes of a state; what is in it is its own only where it is a tuple of a map."""
+    """Estimate the size of a state in bytes.
+
+    The items are assumed to be shared with other states, except for the (key, value) tuples in a frozenset.
+    """
     own = sys.getsizeof(state)
     return own + 72 * len(state) if isinstance(state, frozenset) else own
 
 
 class Span(NamedTuple):
-    """An op: where it was invoked, where it returned (OPEN when it crashed), its number in the history, its call."""
+    """An operation as an interval.
+
+    Attributes:
+        begin: The event position of its invocation.
+        end: The event position of its completion, or OPEN if it crashed.
+        op: Its index in the history.
+    """
 
     begin: int
     end: int
@@ -102,14 +116,22 @@ class Span(NamedTuple):
 
 
 Rival = Generator[int, None, tuple[int, ...]]
-"""Another way to decide an object, which takes turns with its search. It yields the bytes that it holds, and returns
-ops whose answers no order explains; none when the object is linearizable."""
+"""A second algorithm for an object, which alternates with the search.
+
+The generator yields its memory use in bytes after each slice of work. It returns the operations whose results
+no order explains, or an empty tuple if the object is linearizable.
+"""
 
 
 @dataclass(slots=True)
 class ObjectHistory:
-    """The ops of one object and their search. key: its name, None when there is but one. ops: numbers in the
-    history of the required ops, ascending. automaton: shared by all objects of a history."""
+    """The operations on one object, and their search.
+
+    Attributes:
+        key: The object's name, or None if the operations have no key.
+        ops: The history indices of the required (acknowledged) operations, in ascending order.
+        automaton: The automaton that all objects of the history share.
+    """
 
     key: str | None
     ops: Sequence[int]
@@ -117,7 +139,7 @@ class ObjectHistory:
     automaton: Automaton
 
     def spans(self) -> list[Span]:
-        """Return its ops, crashed ones too, by invocation. O(n log n)."""
+        """Return the object's operations, including crashed ones, in order of invocation. O(n log n)."""
         search, calls = self.search, self.automaton.calls
         acked = (
             Span(search.invoked[at], search.returned[at], op, calls[search.calls[at]])
@@ -132,7 +154,7 @@ class ObjectHistory:
 
 
 def refuse_unknown_functions(model: Model, ops: Ops) -> None:
-    """Raise UnknownFunctionError for an op that may have happened and that the model does not know. O(n)."""
+    """Raise UnknownFunctionError if the model does not support an operation that may have taken effect. O(n)."""
     known = np.array([name in model.functions for name in ops.f_names], dtype=np.bool_)
     strange = (ops.outcome != int(Outcome.FAIL)) & (~known[ops.f] if len(ops) else False)
     if strange.any():
@@ -144,10 +166,14 @@ def refuse_unknown_functions(model: Model, ops: Ops) -> None:
 
 
 def object_histories(model: Model, ops: Ops, chosen: Mask | None = None) -> list[ObjectHistory]:
-    """Return one searchable history an object. chosen: the ops to take, all without it.
+    """Return a history, ready to search, for each object. O(n log n).
 
-    Raises UnknownFunctionError for an op that may have happened and that the model does not know,
-    HistoryError for a value that it cannot take. O(n log n).
+    Args:
+        chosen: The mask of the operations to include, or None for all.
+
+    Raises:
+        UnknownFunctionError: The model does not support an operation that may have taken effect.
+        HistoryError: The model does not accept a value.
     """
     refuse_unknown_functions(model, ops)
     happened = ops.outcome != int(Outcome.FAIL)
@@ -191,7 +217,11 @@ def _object(
 
 
 def crashed_classes(crashed: Any) -> list[Crashed]:
-    """Return the classes of crashed ops, given as (call, invoked, op number), by first invocation."""
+    """Group crashed operations by call, and return the groups in order of first invocation.
+
+    Args:
+        crashed: The (call code, invocation position, history index) of each operation.
+    """
     classes: dict[int, list[tuple[int, int]]] = {}
     for call, invoked, number in crashed:
         classes.setdefault(call, []).append((invoked, number))
@@ -206,7 +236,7 @@ def crashed_classes(crashed: Any) -> list[Crashed]:
 
 
 def _groups(keys: I64, chosen: Mask) -> list[tuple[int, I64]]:
-    """Return (key, numbers of its chosen ops), shortest first: a cheap object is told on early."""
+    """Return (key, indices of its chosen operations), smallest first, so that cheap objects are decided early."""
     members = np.flatnonzero(chosen)
     if not len(members):
         return []
@@ -238,7 +268,7 @@ def _encode(model: Model, ops: Ops, happened: Mask) -> tuple[I64, list[Call]]:
             local.append(_intern(model, ops.f_names[f], None if number == NONE else number, None, seen))
         codes[plain] = np.array(local, dtype=np.int64)[inverse]
     if model.name in ("queue", "stack"):
-        # An answer of nil is "empty"; without an answer it is not known what was taken.
+        # A result of nil means "empty". Without a result, the removed element is unknown.
         takes = "dequeue" if model.name == "queue" else "pop"
         empty = ops.f_is(takes) & ops.outcome_is(Outcome.OK) & (ops.value == NONE) & ~has_text
         if empty.any():
@@ -254,7 +284,7 @@ def _encode(model: Model, ops: Ops, happened: Mask) -> tuple[I64, list[Call]]:
 
 
 def _owner(ops: Ops, index: int) -> Hashable:
-    """Return who calls: the client that the op's value names, else the process."""
+    """Return the caller: the operation's value or the client that it names, or else the process."""
     text, number = None if ops.payload is None else ops.payload[index], int(ops.value[index])
     value = json.loads(text) if text is not None else None if number == NONE else number
     if isinstance(value, dict):
@@ -283,10 +313,10 @@ def _pure_first(model: Model, codes: I64, calls: list[Call]) -> tuple[int, I64, 
 
 
 def _merge_unobserved(codes: I64, calls: list[Call], crashed: Mask) -> tuple[I64, list[Call]]:
-    """Give crashed writes of values that nothing ever names one common value.
+    """Give one common value to all crashed writes whose values no read returns and no cas expects.
 
-    To a register it matters only *that* such a value was written (a cas may miss for it), not which. So a
-    million crashed writes of a million values are one class.
+    For a register, it matters only *that* such a value was written, because it can make a cas fail. The value
+    itself is irrelevant, so a million crashed writes of different values become one class.
     """
     named: set[Hashable] = set()
     for call in calls:

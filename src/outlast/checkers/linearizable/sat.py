@@ -1,12 +1,14 @@
-"""Linearizability of objects that are made of registers, as a SAT problem.
+"""Decides linearizability with a SAT solver, for objects that consist of registers.
 
-With many clients, the general search finds a wrong choice long after it made it, and tries everything in between first.
-A solver learns which choice was wrong. There is one variable for the order of each two ops that overlap; no three ops
-may form a cycle; and each read picks a write of its value with no write of another value in between. A set is one
-register for each element. O(n · w²) clauses for w ops open at once.
+With many clients, the general search discovers a wrong choice long after making it, and first tries every
+alternative in between. A SAT solver learns which choice was wrong.
 
-Source: Biswas and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019), for the encoding
-without real time.
+The formula has one variable for the order of each pair of overlapping operations. No three operations may
+form a cycle. Each read must choose a write of its value, with no write of another value in between. A set is
+modelled as one register per element. There are O(n · w²) clauses if w operations are concurrent.
+
+Source: Biswas and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019), for the
+encoding without real time.
 """
 
 from __future__ import annotations
@@ -30,7 +32,10 @@ _Registers = dict[Hashable, Hashable]
 
 
 def solve(history: ObjectHistory) -> Rival | None:
-    """Return the solver's work on one object; None without a solver, or for ops that are no plain reads and writes."""
+    """Return a rival that solves one object's formula.
+
+    The result is None if no solver is installed, or if an operation cannot be expressed as reads and writes.
+    """
     if missing("transactions") is not None:
         return None
     model, spans = history.automaton.model, history.spans()
@@ -46,7 +51,7 @@ def solve(history: ObjectHistory) -> Rival | None:
 
 
 def _access(model: Model, call: Call, elements: set[Hashable]) -> tuple[_Registers, _Registers] | None:
-    """Return what a call must find in registers and what it leaves there; None when that does not describe it."""
+    """Return the register values that a call reads and those that it writes, or None if it has no such form."""
     value: Any = call.value
     if model.name == "multi-register":
         reads: _Registers = {}
@@ -69,15 +74,21 @@ def _access(model: Model, call: Call, elements: set[Hashable]) -> tuple[_Registe
 
 
 class _Formula:
-    """Ops are numbered by invocation. initial: what registers hold at first, UNKNOWN for any one value each."""
+    """The SAT formula for one object. Operations are numbered in order of invocation.
+
+    Args:
+        initial: The initial value of every register. UNKNOWN lets each register start with any single value.
+    """
 
     def __init__(
         self, spans: list[Span], accesses: list[tuple[_Registers, _Registers]], initial: Hashable
     ) -> None:
         self._spans, self._accesses, self._initial = spans, accesses, initial
         begins = [span.begin for span in spans]
-        self._after = [bisect_left(begins, span.end) for span in spans]  # the first op that is surely later
-        # Variables: _TRUE; for each op, whether its reads hold (a crashed one's: whether it happened); the orders.
+        # For each operation, the first one that began after it completed.
+        self._after = [bisect_left(begins, span.end) for span in spans]
+        # Variable 1 is _TRUE. Next comes one variable per operation, for whether its reads hold or, if it
+        # crashed, whether it took effect. The order variables follow.
         widths = (after - op - 1 for op, after in enumerate(self._after))
         firsts = list(accumulate(widths, initial=len(spans) + 2))
         self._base = [first - op - 1 for op, first in enumerate(firsts)]
@@ -86,7 +97,7 @@ class _Formula:
 
     def solve(self) -> Rival:
         """Build the formula and solve it, a slice at a time."""
-        from pysat.solvers import Solver  # here: an optional extra
+        from pysat.solvers import Solver  # Imported late because it is an optional extra.
 
         with Solver("cadical153") as solver:
             solver.add_clause([_TRUE])
@@ -134,7 +145,8 @@ class _Formula:
 
     def _reads(self) -> Iterator[list[int]]:
         after = self._after
-        writers: dict[Hashable, list[int]] = defaultdict(list)  # begun, and not known to be overwritten
+        # For each register, the writes that have begun and are not known to be overwritten.
+        writers: dict[Hashable, list[int]] = defaultdict(list)
         begun = 0
         for op, (reads, _) in enumerate(self._accesses):
             while begun < after[op]:
@@ -152,7 +164,10 @@ class _Formula:
     def _read(
         self, op: int, key: Hashable, value: Hashable, writers: list[int], *, unwritten: bool
     ) -> Iterator[list[int]]:
-        """Yield that one of the writers left what an op read, or that nobody had written yet, if that may be."""
+        """Yield the clauses that require an operation to have read its value from one of the writers.
+
+        If ``unwritten`` is set, it may instead have read the initial value, before any write.
+        """
         others = {
             each: [-self._happened(each), self._before(op, each)]
             for each in writers

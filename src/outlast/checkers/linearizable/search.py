@@ -1,26 +1,33 @@
-"""The search for a linearization of one object: Wing and Gong's, with Lowe's cache.
+"""Searches for a linearization of one object, using Wing and Gong's algorithm with Lowe's cache.
 
-A configuration is what has been linearized so far and the state that this left behind. Ops are numbered by
-invocation. Of the *required* ops (those that were acknowledged) all below ``low`` are in, and of the next few
-the set bits of a short ``mask``: as long as ops end soon after they begin, both stay machine words, however
-long the history. *Crashed* ops may take effect at any later time or never. They are kept apart, counted by
-class (same call, same effect), and tried last.
+The search is depth-first over configurations. A configuration is the set of operations linearized so far, and
+the resulting state. The worst case is exponential in the number of concurrent operations.
 
-What keeps the search small:
+*Required* operations are those that were acknowledged. They are numbered in order of invocation. All of them
+below ``low`` are linearized, and ``mask`` has a set bit for each later one that is. As long as operations
+complete soon after they begin, both fit in a machine word, however long the history is.
 
-- An op that only reads is taken at once where it is legal: whatever follows could follow it too. A write of
-  the value that is there already is not taken so: it may be needed later.
-- Configurations seen before are not entered again (Lowe's cache), nor are those that differ from one seen
-  only in having used up more crashed ops.
-- Of open ops with the same call only the one that returns first is tried, and a crashed one only when no
-  acknowledged one is open: in any linearization they can change places.
-- Where no call lessens the state (a counter that only grows), a read of less than it is lost at once.
-- A crashed op must pay: an op directly after it that would have led to the same state without it is not
-  tried. Of all linearizations the one with the fewest crashed ops never does that, so none is missed.
+*Crashed* operations may take effect at any time after their invocation, or never. They are stored separately
+and tried last. Those with the same call have the same effect, so they form a class, and a configuration only
+counts how many of each class it has used.
+
+These rules prune the search:
+
+- A read-only operation is linearized as soon as it is legal, because anything that could come next can still
+  follow it. This does not apply to a write of the current value, which may be needed later.
+- A configuration is not visited twice (Lowe's cache). Nor is one that differs from a visited configuration
+  only by having used more crashed operations.
+- Among pending operations with the same call, only the one that completes first is tried, and a crashed one
+  only if no acknowledged one is pending. They can swap places in any linearization.
+- If no call decreases the state, as in a counter that only grows, a configuration is abandoned as soon as a
+  pending read has a value below the state.
+- A crashed operation must make a difference. An operation is not tried directly after it if that operation
+  would have led to the same state without it. The linearization with the fewest crashed operations never
+  contains such a pair, so no solution is missed.
 
 Sources: Wing and Gong, "Testing and Verifying Concurrent Objects" (JPDC 1993); Lowe, "Testing for
 Linearizability" (CCPE 2017); Horn and Kroening, "Faster linearizability checking via P-compositionality"
-(FORTE 2015). The windowed mask and the rule for crashed ops are ours.
+(FORTE 2015). The windowed mask and the rule for crashed operations are Outlast's additions.
 """
 
 from __future__ import annotations
@@ -30,24 +37,25 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 ILLEGAL: Final = -1
-"""The next state of a call that the state does not allow."""
+"""The result of a transition if the call is not legal in the state."""
 
 OPEN: Final = 1 << 62
-"""Return position of an op that never returns, and the position after the last event."""
+"""A position after the last event, used as the completion of an operation that never completes."""
 
 BYTES_PER_CONFIGURATION: Final = 130
-"""What one cached configuration costs in a set of integers, measured with CPython 3.11 on random
-histories."""
+"""The memory that one cached configuration takes in a set of integers, measured with CPython 3.11 on random
+histories.
+"""
 
 _EAGER_STEPS: Final = 5_000
-"""Configurations, beside two an op, that the search by levels waits for."""
+"""The search switches to levels after this many configurations, plus two per operation. See ``_start_levels``."""
 
 _STATE_BITS: Final = 24
 _LOW_BITS: Final = 32
 
 
 class TransitionRow(dict[int, int]):
-    """The next state for each call, from one state; filled on demand."""
+    """One row of the transition table, which maps each call to the next state. It is filled on demand."""
 
     __slots__ = ("_state", "_step")
 
@@ -62,8 +70,14 @@ class TransitionRow(dict[int, int]):
 
 @dataclass(frozen=True, slots=True)
 class Crashed:
-    """A class of crashed ops that do the same. call: its code. invoked: their positions, ascending.
-    ops: their numbers in the history, likewise. shift: where its count begins in a configuration."""
+    """A class of crashed operations, which all have the same call.
+
+    Attributes:
+        call: The code of the call.
+        invoked: The positions of their invocations, in ascending order.
+        ops: Their indices in the history, in the same order.
+        shift: The bit offset of this class's count in a configuration's ``used``.
+    """
 
     call: int
     invoked: tuple[int, ...]
@@ -72,16 +86,20 @@ class Crashed:
 
     @property
     def field(self) -> int:
-        """The mask of its count, before the shift."""
+        """The bit mask for this class's count, before it is shifted."""
         return (1 << len(self.invoked).bit_length()) - 1
 
 
 @dataclass(slots=True)
 class SearchFrame:
-    """A configuration on the path being explored, and the ways to go on that are still to be tried.
+    """A configuration on the current search path, with the choices that remain to be tried from it.
 
-    bound: the first return among ops not yet in: the next op must have been invoked before it. before: the
-    state before the crashed op that led here, if it has not paid yet, else −1.
+    Attributes:
+        used: How many crashed operations of each class have been used, packed into bit fields.
+        bound: The earliest completion among the operations that are not yet linearized. The next operation
+            must have been invoked before it.
+        before: The state before the crashed operation that led here, if that operation has not made a
+            difference yet. Otherwise it is −1.
     """
 
     low: int
@@ -92,20 +110,26 @@ class SearchFrame:
     before: int
     choices: list[int]
     taken: int = 0
-    """What was taken greedily when this frame was entered: its low and mask include it already."""
+    """The mask of the reads that were linearized greedily on entering this frame. ``low`` and ``mask`` include them."""
     last: int = -1
-    """The choice under exploration: a required op's number, or −2 − class number for a crashed one."""
+    """The choice being explored: the number of a required operation, or −2 − the class number of a crashed one."""
     crashed_tried: bool = False
 
 
 @dataclass(slots=True)
 class Search:
-    """One object's search, run in slices.
+    """The search for one object. It can be paused and resumed.
 
-    invoked, returned: event positions of the required ops, ascending by invoked. calls: their codes, those of
-    ops that only read below n_pure. crashed: classes, by first invocation. rows: the transition
-    table, shared by searches of one model: rows[state][call]. targets: a short cut, by call: the one state in
-    which a pure call is legal, or the state to which any other call leads from everywhere; −1 asks the table.
+    Attributes:
+        invoked: The invocation positions of the required operations, in ascending order.
+        returned: Their completion positions.
+        calls: Their call codes.
+        n_pure: Call codes below this number are pure, which means that they only read.
+        crashed: The classes of crashed operations, in order of first invocation.
+        rows: The transition table, indexed as ``rows[state][call]``. Searches of the same model share it.
+        targets: A shortcut for each call. For a pure call, it is the only state in which the call is legal.
+            For any other call, it is the state to which the call always leads. −1 means that the table must
+            be consulted.
     """
 
     invoked: Sequence[int]
@@ -116,18 +140,22 @@ class Search:
     rows: list[TransitionRow]
     targets: list[int]
     order: Sequence[Any] | None = None
-    """By state, something that no call ever lessens, where the model has it: an open op that is legal only in
-    a state of less is lost, and so is the configuration."""
+    """For each state, a value that no call decreases, or None if the model has no such value.
+
+    A configuration is abandoned if a pending operation is legal only in a state with a smaller value.
+    """
     steps: int = 0
     furthest: int = -1
-    """The greatest bound reached: when all fails, the return of the op that cannot be placed."""
+    """The largest ``bound`` at a dead end. If the search fails, it is the completion of the blocked operation."""
     furthest_states: set[int] = field(default_factory=set)
     stack: list[SearchFrame] = field(default_factory=list)
     seen: set[int] = field(default_factory=set)
     seen_using: dict[int, list[int]] = field(default_factory=dict)
-    """Configurations with crashed ops used: the counts with which each was entered."""
+    """For each configuration that was reached using crashed operations, the ``used`` counts that it was
+    entered with.
+    """
     later: list[SearchFrame] = field(default_factory=list)
-    """Configurations whose crashed choices wait for the next level."""
+    """The configurations whose crashed operations will be tried in the next level."""
     level: list[SearchFrame] = field(default_factory=list)
     by_level: bool = False
     """Whether crashed ops are tried level by level rather than as soon as the search is stuck."""
@@ -139,24 +167,25 @@ class Search:
         self.returned = [*self.returned, OPEN]
         for kind in self.crashed:
             self._guards |= (kind.field + 1) << kind.shift
-        self.calls = [*self.calls, -1]  # a sentinel: never looked at
+        self.calls = [*self.calls, -1]  # A sentinel, which is never read.
 
     @property
     def memory_bytes(self) -> int:
-        """About what the search holds."""
+        """The approximate memory use of the search."""
         configurations = len(self.seen) + 3 * len(self.seen_using)
         frames = len(self.stack) + len(self.later) + len(self.level)
         return configurations * BYTES_PER_CONFIGURATION + frames * 400
 
     @property
     def placed(self) -> int:
-        """How many ops in a row are linearized on the path being explored."""
+        """The length of the prefix of required operations that is linearized on the current path."""
         return self.stack[-1].low if self.stack else 0
 
     def run(self, budget: int) -> bool | None:
-        """Explore up to budget further configurations; True linearizable, False not, None not known yet.
+        """Explore up to ``budget`` more configurations. Return whether the object is linearizable, or None if
+        undecided.
 
-        One step costs about 2 µs and the window of ops open at once.
+        One step takes about 2 µs, plus time proportional to the number of concurrent operations.
         """
         limit = self.steps + budget
         if self.crashed and not self.by_level and self.steps > 2 * len(self.calls) + _EAGER_STEPS:
@@ -207,7 +236,7 @@ class Search:
                 before = frame.state
             packed = (mask << _STATE_BITS | state) << _LOW_BITS | low
             if packed in seen:
-                continue  # seen with no crashed op used: it could do all that this one can
+                continue  # Visited before without crashed operations, which dominates this visit.
             if used:
                 if self._dominated(packed, used):
                     continue
@@ -217,18 +246,19 @@ class Search:
                 return True
 
     def _start_levels(self) -> None:
-        """Begin again, level by level: all configurations with k crashed ops used before any with k + 1.
+        """Restart the search by levels: explore all configurations that use k crashed operations before any
+        with k + 1.
 
-        Trying crashed ops as soon as the search is stuck is fast when they explain what was read. When they
-        do not, it walks through every way of using them; by level, nearly all of those ways turn out to be
-        dominated by a configuration of a lower level.
+        Trying crashed operations as soon as the search is stuck is fast if they explain the reads. If they do
+        not, the search enumerates every way of using them. When it goes by levels, nearly all of those ways
+        are dominated by a configuration from a lower level.
         """
         for known in (self.stack, self.seen, self.seen_using, self.later, self.level):
             known.clear()
         self.by_level, self._started = True, False
 
     def _enter(self, low: int, mask: int, state: int, used: int, before: int) -> bool:
-        """Take what can be taken greedily, collect the choices, push the frame; True when all ops are in."""
+        """Linearize the legal reads, collect the choices and push a frame. Return True if no operation remains."""
         self.steps += 1
         invoked, returned, calls, n_pure = self.invoked, self.returned, self.calls, self.n_pure
         targets, row, order = self.targets, self.rows[state], self.order
@@ -238,7 +268,8 @@ class Search:
         index, rest, bit, urgent = low, mask, 1, -1
         while invoked[index] < bound:
             if rest & 1:
-                if rest & 0xFFFF == 0xFFFF:  # one op stays open over many: pass them all at once
+                # Behind a long-running operation, skip a run of linearized ones at once.
+                if rest & 0xFFFF == 0xFFFF:
                     run = (~rest & (rest + 1)).bit_length() - 2
                     index, bit, rest = index + run, bit << run, rest >> run
                 rest >>= 1
@@ -257,7 +288,7 @@ class Search:
                         if order is not None and order[target] < order[state]:
                             lost = True
                         if target < 0 <= following:
-                            choices.append(index)  # it binds an initial value: see multi-register
+                            choices.append(index)  # This read fixes an initial value, as in multi-register.
                 else:
                     if returned[index] < bound:
                         bound = returned[index]
@@ -276,7 +307,7 @@ class Search:
                 taken >> offset & 1 and earlier[calls[low + offset]] != before
                 for offset in range(taken.bit_length())
             ):
-                before = -1  # an op was taken that only the crashed op made legal: it has paid
+                before = -1  # The crashed operation made a read legal, so it has made a difference.
             else:
                 choices = [op for op in choices if earlier[calls[op]] != row[calls[op]]]
         if taken:
@@ -294,11 +325,15 @@ class Search:
         return False
 
     def _by_urgency(self, choices: list[int], urgent: int) -> list[int]:
-        """Return what to try, the most urgent last. urgent: the call of the op that returns first, if it is a
-        read of something else, else −1: what makes it legal is tried first."""
+        """Order the choices so that the most urgent is last, and keep only one for each call.
+
+        Args:
+            urgent: The call of the pending operation that completes first, if that is a read of a different
+                state, or else −1. A choice that makes this read legal is tried first.
+        """
         returned, calls, targets = self.returned, self.calls, self.targets
         choices.sort(key=returned.__getitem__, reverse=True)
-        alike = {calls[op]: op for op in choices}  # the last one, which returns first
+        alike = {calls[op]: op for op in choices}  # For each call, keep the last, which completes first.
         if len(alike) < len(choices):
             choices = [op for op in choices if alike[calls[op]] == op]
         wanted = targets[urgent] if urgent >= 0 else -1
@@ -309,18 +344,27 @@ class Search:
         return choices
 
     def _dominated(self, packed: int, used: int) -> bool:
-        """Whether the configuration was entered before with no more of any crashed class used; note it."""
+        """Return whether this configuration was visited before using no more crashed operations of any class.
+
+        If it was not, record this visit.
+        """
         entered = self.seen_using.setdefault(packed, [])
         guards = self._guards
         for counts in entered:
-            # Fields are a bit wider than their counts: a guard bit survives where nothing is borrowed.
+            # Compare all counts in one subtraction. Each field has a guard bit above its count, which stays
+            # set unless that field needs a borrow.
             if ((used | guards) - counts) & guards == guards:
                 return True
         entered.append(used)
         return False
 
     def _crashed_choices(self, frame: SearchFrame) -> list[int]:
-        """Return the crashed classes worth trying: available, effective, and not repaying an earlier one."""
+        """Return the choices for the crashed classes that are worth trying.
+
+        A class must have an unused operation that was invoked in time, and its call must be legal and change
+        the state. It is skipped if it makes the previous crashed operation redundant, or if a required
+        operation with the same call is pending.
+        """
         row = self.rows[frame.state]
         earlier = self.rows[frame.before] if frame.before >= 0 else None
         choices = []
@@ -342,7 +386,7 @@ class Search:
         return choices
 
     def _open_calls(self, frame: SearchFrame) -> set[int]:
-        """Return the calls of the required ops that are not in yet and may come next."""
+        """Return the calls of the required operations that are not yet linearized and may come next."""
         found: set[int] = set()
         index, rest = frame.low, frame.mask
         while self.invoked[index] < frame.bound:
@@ -359,9 +403,10 @@ class Search:
             self.furthest_states.add(state)
 
     def linearization(self) -> list[int]:
-        """Return the order of the path being explored: required ops' numbers, crashed ones as −1 − number.
+        """Return the operations on the current path, in linearization order.
 
-        Empty when the search went by levels, which keep no path.
+        A required operation appears as its number in this search, and a crashed one as −1 − its index in the
+        history. The list is empty if the search went by levels, because it then keeps no path.
         """
         if self.by_level:
             return []

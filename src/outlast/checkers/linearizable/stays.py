@@ -1,6 +1,7 @@
-"""Elements that go in once and come out once at most: what queues and stacks have in common.
+"""The lifetimes of elements that are inserted once and removed at most once, for the queue and stack tests.
 
-An element is *surely there* from the end of the op that put it in to the beginning of the one that took it out.
+An element is *certainly present* from the completion of the operation that inserted it to the invocation of
+the one that removed it.
 """
 
 from __future__ import annotations
@@ -15,12 +16,19 @@ from outlast.history.op import I64, Mask, Ops
 
 @dataclass(frozen=True, slots=True)
 class Stays:
-    """The elements of all objects whose elements go in once each, and what else was done there.
+    """The lifetime of each element, for all objects whose elements are each inserted once.
 
-    into, out: places of the ops in ops, out −1 for an element that never came out. into_begin … out_end: when;
-    an element that never came out does so after all else. empties: places of the ops that were told "empty".
-    crashed: places of the ops that may have taken any one element out. undecided: by object, whether its elements do
-    not go in once each.
+    Attributes:
+        into: For each element, the row in ``ops`` of the operation that inserted it.
+        out: The row of the operation that removed it, or −1 if the element is missing, which means never
+            removed.
+        into_begin, into_end: When the insertion was invoked and completed.
+        out_begin, out_end: When the removal was invoked and completed. For a missing element, both are after
+            all other events of its object.
+        empties: The rows of the operations that returned "empty".
+        crashed: The rows of the crashed removals, each of which may have removed any one element.
+        undecided: For each object, whether it is left to the search, for example because an element was
+            inserted twice.
     """
 
     ops: Intervals
@@ -36,7 +44,11 @@ class Stays:
 
     @classmethod
     def of(cls, ops: Ops, all_ops: Intervals, into_name: str, out_name: str) -> Stays | Violation:
-        """Return the stays, or what came out and never went in, or came out twice. O(n log n)."""
+        """Compute the lifetimes. O(n log n).
+
+        Return a violation instead if an element was removed twice, or before any operation began to insert
+        it.
+        """
         puts = np.isin(all_ops.f, functions(ops, into_name))
         takes = ~puts & all_ops.acked
         empties = takes & (all_ops.value <= NIL)
@@ -49,7 +61,8 @@ class Stays:
             return wrong
         puts_kept = puts & (all_ops.acked | np.isin(cell, cell[taken]))
         undecided = np.zeros(len(all_ops.first), dtype=np.bool_)
-        undecided[all_ops.key[puts & (all_ops.value <= NIL)]] = True  # nil is told for "empty"
+        # Removing nil looks the same as "empty".
+        undecided[all_ops.key[puts & (all_ops.value <= NIL)]] = True
         undecided[all_ops.key[twice(cell, puts_kept)]] = True
         here = ~undecided[all_ops.key]
         again = np.flatnonzero(twice(cell, takes & here))
@@ -78,7 +91,7 @@ class Stays:
         )
 
     def covered(self, among: Mask) -> I64:
-        """Return by place, for the gap that follows it, how many of these elements are surely there then. O(n)."""
+        """Return, for each time t, how many elements in ``among`` are certainly present between t and t + 1. O(n)."""
         change = np.zeros(int(self.ops.last.max()) + 2, dtype=np.int64)
         sure = among & (self.into_end < self.out_begin)
         np.add.at(change, self.into_end[sure], 1)
@@ -88,14 +101,18 @@ class Stays:
     def decision(
         self, test: str, ops: Ops, violation: Violation | None
     ) -> tuple[str, Mask, Violation | None]:
-        """Return what a test's Decision is made of."""
+        """Return the fields of the test's ``Decision``."""
         mask = np.zeros(len(ops), dtype=np.bool_)
         if violation is None:
             mask[self.ops.op[~self.undecided[self.ops.key]]] = True
         return test, mask, violation
 
     def not_empty(self, place: int, what: str) -> Violation:
-        """Return the violation of an op that was told "empty". what: the object, for the message."""
+        """Return the violation for the operation in row ``place``, which wrongly returned "empty".
+
+        Args:
+            what: The kind of object, for the message.
+        """
         ops, op = self.ops, int(self.ops.op[place])
         over = np.flatnonzero((self.into_end <= ops.begin[place]) & (self.out_begin > ops.begin[place]))
         if not len(over):
@@ -112,7 +129,7 @@ class Stays:
 
 
 def next_free(free: Mask) -> I64:
-    """Return by place the first gap from there on that is free; one past the last where there is none. O(n)."""
+    """Return, for each index, the first index from there on where ``free`` is set, or ``len(free)`` if none. O(n)."""
     n = len(free)
     places = np.where(free, np.arange(n), n)
     return np.minimum.accumulate(places[::-1])[::-1]

@@ -1,11 +1,16 @@
-"""A fast way to a linearization of a long read/write register history whose values repeat.
+"""A fast heuristic that finds a linearization of a long read/write register history with repeated values.
 
-One sweep over the events puts every write off until it returns, or until a read that needs it returns. The write then
-takes effect either *now*, or *hidden*: just before the latest write, if it was open then, so that the register keeps
-its value. That is the only choice, and a wrong one is taken back. Sets of open ops are bit masks that numpy computes
-beforehand. Reaching the end proves linearizability; giving up proves nothing and leaves the register to the search.
+The algorithm sweeps over the events and defers each write until it completes, or until a read that needs it
+completes. The write then takes effect either *now* or *hidden*. A hidden write is placed just before the
+latest write, so that the register keeps its value, which is possible only if it was already pending then.
+This is the only choice that the sweep makes, and it backtracks if a choice was wrong. Sets of pending
+operations are bit masks that numpy computes in advance.
 
-Source: Lowe, "Testing for Linearizability" (CCPE 2017), for just-in-time linearization. Hidden writes are ours.
+Reaching the end proves linearizability. Giving up proves nothing, and leaves the register to the search. The
+cost is O(n log n), and about 1 µs per operation unless many choices are wrong.
+
+Source: Lowe, "Testing for Linearizability" (CCPE 2017), for just-in-time linearization. Hidden writes are
+Outlast's addition.
 """
 
 from __future__ import annotations
@@ -21,16 +26,17 @@ from outlast.checkers.linearizable.intervals import Intervals, chains
 from outlast.history.op import I64, U8, Mask
 
 _OPEN_MAX: Final = 512
-"""Ops open at once, crashed writes included; with more, the masks take too much memory."""
+"""The maximum number of concurrent operations, including crashed writes. With more, the masks use too much memory."""
 _BACKTRACKS: Final = 50_000
-"""Choices that may be taken back without getting any further."""
+"""The maximum number of times to backtrack without making progress."""
 _READ_BEGINS, _READ_RETURNS, _WRITE_BEGINS, _WRITE_RETURNS = range(4)
 
 
 def sweep(ops: Intervals, writes: Mask, initial: int) -> bool:
-    """Return whether a linearization was found for the ops of one register. initial: the code of its first value.
+    """Return whether a linearization was found for the operations on one register.
 
-    O(n log n) and about 1 µs an op, unless many choices are wrong.
+    Args:
+        initial: The code of the register's initial value.
     """
     op, returns = _events(ops)
     bits = _bits(op, returns)
@@ -47,14 +53,14 @@ def sweep(ops: Intervals, writes: Mask, initial: int) -> bool:
     all_open = np.bitwise_xor.accumulate(bit, dtype=bit.dtype)
     columns = (kind, bit, value, readers, writers, all_open, _read_next(kind, by_value))
     needed = kind != _WRITE_BEGINS
-    # A memoryview gives Python's integers almost as fast as a list, in a fraction of the memory.
+    # A memoryview yields Python integers almost as fast as a list does, in a fraction of the memory.
     return _run(
         [c[needed].tolist() if c.dtype == object else memoryview(c[needed]) for c in columns], initial
     )
 
 
 def _events(ops: Intervals) -> tuple[I64, Mask]:
-    """Return for each event, in order, its op and whether it is the return."""
+    """Return, for each event in time order, its operation and whether it is the completion."""
     op = np.argsort(np.concatenate([ops.begin, ops.end]), kind="stable")
     returns = op >= len(ops)
     op %= len(ops)
@@ -62,7 +68,7 @@ def _events(ops: Intervals) -> tuple[I64, Mask]:
 
 
 def _bits(op: I64, returns: Mask) -> npt.NDArray[Any] | None:
-    """Return a bit for each op that no op open with it has; None if too many are open at once."""
+    """Give each operation a bit that no concurrent operation has. Return None if too many are concurrent."""
     n = len(op) // 2
     width = int((2 * np.arange(1, n + 1) - 1 - np.flatnonzero(~returns)).max())
     if width > _OPEN_MAX:
@@ -76,7 +82,7 @@ def _bits(op: I64, returns: Mask) -> npt.NDArray[Any] | None:
 
 
 def _read_next(kind: U8, by_value: I64) -> Mask:
-    """Return for each event whether the next op to begin with its value is a read."""
+    """Return, for each event, whether the next operation to begin with the same value is a read."""
     kinds = kind[by_value]
     begins = (kinds == _READ_BEGINS) | (kinds == _WRITE_BEGINS)
     found = np.empty(len(kind), dtype=np.bool_)
@@ -85,9 +91,18 @@ def _read_next(kind: U8, by_value: I64) -> Mask:
 
 
 def _run(columns: list[Sequence[int]], held: int) -> bool:
-    """Sweep. readers, writers: the ops with an event's value that are open after it; all_open: those with any value."""
+    """Run the sweep, and return whether it reached the end.
+
+    Args:
+        columns: The arrays that describe each event. ``readers`` and ``writers`` are the masks of the reads
+            and writes with the event's value that are pending after it, and ``all_open`` is the mask of all
+            pending operations.
+        held: The code of the register's initial value.
+    """
     kinds, bits, values, readers, writers, all_open, read_next = columns
-    done = covered = 0  # open ops that have taken effect; those that were open at the latest write
+    # ``done`` is the mask of the pending operations that have taken effect, and ``covered`` of those that
+    # were pending at the latest write.
+    done = covered = 0
     untried: deque[tuple[int, int, int, int]] = deque(maxlen=_BACKTRACKS)
     tried: set[tuple[int, int, int, int]] = set()
     start = furthest = backtracks = 0
@@ -140,7 +155,7 @@ def _run(columns: list[Sequence[int]], held: int) -> bool:
 
 
 def _first(bits: Sequence[int], at: int, among: int) -> int:
-    """Return the bit of the op that returns first among these open ones, 0 for none."""
+    """Return the bit of the operation in the mask ``among`` that completes first, or 0 if the mask is empty."""
     while among and not bits[at] & among:
         at += 1
     return bits[at] & among

@@ -1,12 +1,16 @@
-"""Registers in which each value is written once: no search, O(n log n).
+"""Decides linearizability without a search for registers in which each value is written once.
 
-A value's ops are its write and its reads, and in any linearization nothing stands between them. Of two values A and
-B, A must come first when some op of A ends before some op of B begins; the register is linearizable when no two
-values must each come before the other (Gibbons and Korach's zones: two forward ones that overlap, or a backward one
-inside a forward one). A compare-and-set that was served ties two values together: the one that it writes follows at
-once the one that it expects. Such a chain is judged within itself, and then as one value is.
+A value's operations are its write and its reads, and they are consecutive in any linearization. Value A must
+come before value B if some operation of A completes before some operation of B begins. The register is
+linearizable unless two values must each come before the other. In terms of Gibbons and Korach's zones, that
+happens if two forward zones overlap or a backward zone lies inside a forward zone.
 
-Source: Gibbons and Korach, "Testing shared memories" (SIAM J. Comput. 1997). The chains are ours.
+A successful compare-and-set links two values: the one that it writes directly follows the one that it
+expects. Each resulting chain is checked internally, and is then treated as a single value. The cost is O(n
+log n).
+
+Source: Gibbons and Korach, "Testing shared memories" (SIAM J. Comput. 1997). The chains are Outlast's
+addition.
 """
 
 from __future__ import annotations
@@ -29,17 +33,17 @@ from outlast.checkers.linearizable.sweep import sweep
 from outlast.history.op import I64, Mask, Ops
 
 SWEPT_OPS = 200
-"""Registers with fewer ops are searched sooner than a sweep is prepared."""
+"""The minimum number of operations for trying a sweep. For fewer, the search is faster than preparing the sweep."""
 
 _ROUNDS = 64
-"""Crashed compare-and-sets that explain one another are followed so far."""
+"""The longest chain of crashed compare-and-sets that is followed back from an observed value."""
 
 
 def zones(model: Model, ops: Ops) -> Decision:
-    """Judge registers. Decides those whose values were each written once, and never the initial one; and long ones
-    without compare-and-set for which a sweep finds an order.
+    """Decide the registers in which each value was written once and the initial value was never written.
 
-    A crashed write of a value that was never seen may be left out: what it did is told by nobody.
+    This also decides long registers without compare-and-set, if a sweep finds a linearization. A crashed
+    write whose value was never seen can be ignored, because no operation depends on it.
     """
     all_ops = intervals(model, ops)
     all_ops = all_ops.only(~ops.f_is("read")[all_ops.op] | (all_ops.acked & (all_ops.value >= 0)))
@@ -59,7 +63,11 @@ def zones(model: Model, ops: Ops) -> Decision:
 
 
 def judge_zones(ops: Intervals, reads: Mask, initial: int) -> tuple[Mask, Violation | None]:
-    """Return which registers are shown to be linearizable, or a violation. initial: the code of their first value."""
+    """Return the mask of the registers that are proved linearizable, and a violation or None.
+
+    Args:
+        initial: The code of the registers' initial value.
+    """
     registers = _Registers(ops, ops.cell(ops.value), ops.cell(ops.expected), ~reads)
     decided = np.ones(len(ops.first), dtype=np.bool_)
     decided[ops.key[ops.odd | (ops.expected == ops.value)]] = False
@@ -75,7 +83,13 @@ def judge_zones(ops: Intervals, reads: Mask, initial: int) -> tuple[Mask, Violat
 
 @dataclass(frozen=True, slots=True)
 class _Registers:
-    """cell: of the value that an op reads or writes; before: of what a cas expects, else −1; writes: mask."""
+    """The operations on all registers, with their values as cells (see ``Intervals.cell``).
+
+    Attributes:
+        cell: The cell of the value that each operation reads or writes.
+        before: The cell of the value that a compare-and-set expects, or else −1.
+        writes: The mask of the operations that write, including compare-and-sets.
+    """
 
     ops: Intervals
     cell: I64
@@ -86,19 +100,23 @@ class _Registers:
         return _Registers(self.ops.only(chosen), self.cell[chosen], self.before[chosen], self.writes[chosen])
 
     def seen(self, by: Mask) -> tuple[I64, I64]:
-        """Return (cells, places) of what ops saw, these ones."""
+        """Return the (cells, rows) of the values that were seen by the reads and by the compare-and-sets in ``by``."""
         reads = np.flatnonzero(~self.writes)
         swaps = np.flatnonzero((self.before >= 0) & by)
         return np.concatenate([self.cell[reads], self.before[swaps]]), np.concatenate([reads, swaps])
 
     def unwritten(self, initial: int, by: Mask) -> Violation | None:
-        """Return a value that these ops saw and that nobody had begun to write."""
+        """Return a violation if a read, or a compare-and-set in ``by``, saw a value before any write of it began."""
         cells, places = self.seen(by)
         others = cells % (len(self.ops.values) + 1) != initial
         return unheard_of(self.ops, (cells[others], places[others]), self.cell, self.writes, ("saw", "wrote"))
 
     def needed(self) -> tuple[Mask, Mask]:
-        """Return which ops happened as far as anybody saw, and which of them this is settled for."""
+        """Return the mask of the operations that must have taken effect, and the mask of those for which this
+        is decided.
+
+        A crashed write must have taken effect if an operation that took effect saw its value.
+        """
         keep = self.ops.acked.copy()
         settled = np.ones(len(self.ops), dtype=np.bool_)
         if keep.all():
@@ -117,12 +135,12 @@ class _Registers:
         return keep, settled
 
     def written_twice(self, initial: int) -> Mask:
-        """Return the writes of values that another op writes too, or that were there at first."""
+        """Return the mask of the writes whose value is the initial value or is also written by another operation."""
         at_first: Mask = self.writes & (self.cell % (len(self.ops.values) + 1) == initial)
         return at_first | twice(self.cell, self.writes)
 
     def judge(self, initial: int) -> Violation | None:
-        """Return why values that are each written once have no order, None when they have one."""
+        """Return a violation, or None if the registers are linearizable. Each value must be written only once."""
         if not len(self.ops):
             return None
         if (violation := self.unwritten(initial, np.ones(len(self.ops), dtype=np.bool_))) is not None:
@@ -167,7 +185,11 @@ class _Registers:
         )
 
     def _within(self, block: I64, stage: I64) -> Violation | None:
-        """Return an op that ended before one began that must come before it: in a chain, or a read before its write."""
+        """Return a violation if the order within a chain contradicts real time.
+
+        An operation must not complete before the invocation of one that precedes it in the chain. For
+        example, a read must not complete before its write begins.
+        """
         order = np.lexsort((stage, block))
         groups = np.flatnonzero(np.diff(block[order], prepend=-1) | np.diff(stage[order], prepend=-1))
         begun = np.maximum.reduceat(self.ops.begin[order], groups)
@@ -193,7 +215,7 @@ class _Registers:
         )
 
     def _between(self, block: I64, blocks: int, initial: I64, first: I64) -> Violation | None:
-        """Return two chains each of which must come before the other."""
+        """Return a violation if two chains must each come before the other."""
         far = int(self.ops.last.max()) + 1
         ended, begun = np.full(blocks, far, dtype=np.int64), np.full(blocks, -1, dtype=np.int64)
         np.minimum.at(ended, block, self.ops.end)
