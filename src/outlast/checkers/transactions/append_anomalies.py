@@ -1,18 +1,22 @@
-"""Anomalies of list-append histories that show without any cycle.
+"""Finds the anomalies of list-append histories that need no search for cycles.
 
-    internal             a read contradicts its own transaction's earlier reads and appends
-    future-read          a read shows what its own transaction appends later
-    duplicate-elements   a read shows an element twice
-    incompatible-order   two reads of a key, neither a prefix of the other
-    garbage-read         an element that nobody appended
-    G1a                  an element of a transaction that failed
-    G1b                  a read that ends within another transaction's appends
-    reordered-appends    a transaction's own appends in another order, or the later without the earlier
-    dirty-update         a committed append on top of one that failed
-    lost-update          two committed transactions read the same version of a key, then both append to it
-    G-cursor             another's append between what a transaction read last of a key and its own append to it
+Each read is compared with its key's version order, which is the longest read of that key. The anomalies are:
 
-Source: Elle, list_append.clj and txn.clj, whose cases these are.
+    internal            A read contradicts its own transaction's earlier reads and appends.
+    future-read         A read contains an element that its own transaction appends later.
+    duplicate-elements  A read contains an element twice.
+    incompatible-order  Neither of two reads of a key is a prefix of the other.
+    garbage-read        A read contains an element that was never appended.
+    G1a                 A read contains an element from a failed transaction.
+    G1b                 A read ends partway through another transaction's appends.
+    reordered-appends   A transaction's appends are out of order, or a later one appears without an earlier one.
+    dirty-update        A committed append follows one from a failed transaction.
+    lost-update         Two committed transactions read the same version of a key, and both append to it.
+    G-cursor            Another transaction appends between a transaction's read of a key and its own append.
+
+The cost is O(m log m), plus the size of the reads that are not prefixes of the version order.
+
+Source: Elle, list_append.clj and txn.clj, which these cases are taken from.
 """
 
 from __future__ import annotations
@@ -30,7 +34,7 @@ from outlast.history.txn import Txns
 
 
 def find_direct(history: AppendHistory) -> Anomalies:
-    """Return all of them. O(m log m), plus the elements of reads that are no prefixes."""
+    """Return all the anomalies that need no search for cycles."""
     anomalies = Anomalies()
     _internal(history, anomalies)
     _orders(history, anomalies)
@@ -74,14 +78,15 @@ def _orders(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
-    """G1a and garbage-read: who appended what was read."""
+    """Find G1a and garbage-read by looking up which transaction appended each element that was read."""
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     reads, key = versions.reads, txns.key[versions.reads]
     failed_mop = txns.outcome[txn_of_mop] == int(Outcome.FAIL)
     aborted = np.zeros(len(versions.key) + 1, dtype=np.int64)
     if len(versions.key):
         np.cumsum((versions.writer != NOBODY) & failed_mop[versions.writer], out=aborted[1:])
-    # A prefix holds the aborted versions up to its last one, all others are counted one by one.
+    # For a read that is a prefix, a running sum gives its number of aborted versions. Other reads are checked
+    # element by element.
     acked = _acked(history, reads)
     seen = versions.of_read[reads]
     plain = versions.is_prefix & acked & (seen >= 0)
@@ -123,7 +128,7 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
-    """G1b: reads that end within another transaction's appends."""
+    """Find G1b: reads that end partway through another transaction's appends."""
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     reads, key = versions.reads, txns.key[versions.reads]
     acked, seen = _acked(history, reads), versions.of_read[reads]
@@ -147,7 +152,7 @@ def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _intermediate(history: AppendHistory) -> Mask:
-    """Return which appends are followed by another to the same key in their transaction, (m)."""
+    """Return the mask of the micro-operations that are appends and are not their transaction's last on that key."""
     txns = history.txns
     order = history.again[txns.is_write[history.again]]
     same = (history.txn_of_mop[order[1:]] == history.txn_of_mop[order[:-1]]) & (
@@ -177,8 +182,11 @@ def _reordered_appends(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _reordered_off_order(history: AppendHistory) -> Iterator[tuple[int, int]]:
-    """Yield (earlier, later) appends of a transaction, the later shown without the earlier before it by a read that is
-    no prefix of its key's order."""
+    """Yield the reordered appends in reads that are not a prefix of their key's version order.
+
+    Each is a pair (earlier, later) of one transaction's appends, where the read has the later one in the
+    earlier one's place.
+    """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     odd = versions.reads[~versions.is_prefix]
     for read in odd[_acked(history, odd)].tolist():
@@ -198,7 +206,7 @@ def _dirty_update(history: AppendHistory, anomalies: Anomalies) -> None:
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     known = np.flatnonzero(versions.writer != NOBODY)
     outcome = txns.outcome[txn_of_mop[versions.writer[known]]]
-    # Unknown outcomes lie between and say nothing.
+    # Skip appends with an unknown outcome, because they prove nothing.
     told = np.isin(outcome, (int(Outcome.OK), int(Outcome.FAIL)))
     known, outcome = known[told], outcome[told]
     same = versions.key[known[1:]] == versions.key[known[:-1]]
@@ -251,7 +259,7 @@ def _lost_update(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _cursor(history: AppendHistory, anomalies: Anomalies, reads: I64, appends: I64) -> None:
-    """G-cursor: of reads and the appends to the key that follow them, those with another's append between."""
+    """Find G-cursor: another transaction's append between a read and the paired append to the same key."""
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     key, seen = txns.key[reads], versions.of_read[reads]
     appended = versions.of_append[appends]
@@ -304,10 +312,11 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:
-    """Return which transactions that touch a key twice cannot be cleared by lengths alone.
+    """Return the mask of the suspect transactions that list lengths alone cannot prove internally consistent.
 
-    Among reads that are prefixes of one order, a read is right when it is as long as the read before it in
-    the transaction and the appends between, and the appends are where that puts them in the order.
+    Suspects are transactions that access a key twice. If reads are prefixes of the version order, a read is
+    correct if its length is that of the transaction's previous read plus the appends in between, and those
+    appends are at the matching positions in the order.
     """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     mops = order[shared]
@@ -317,7 +326,7 @@ def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I6
     prefix = np.zeros(len(txns.key), dtype=np.bool_)
     prefix[versions.reads[versions.is_prefix]] = True
     is_read = ~txns.is_write[mops]
-    # Where each micro-operation leaves the list: a read at its length, an append just after its version.
+    # The list's length after each micro-operation: a read's own length, or an append's position plus one.
     place = np.where(
         is_read,
         txns.list_start[mops + 1] - txns.list_start[mops],
@@ -327,7 +336,7 @@ def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I6
     clean &= ~(is_read & (place >= versions.first_repeat[key]))
     step = np.diff(place, prepend=0)
     clean &= begins | (step == txns.is_write[mops])
-    # An append that nobody read is right as long as no read of the same transaction follows it.
+    # An append that was never read is consistent if it is its transaction's last access to the key.
     followed = np.zeros(len(mops), dtype=np.bool_)
     followed[:-1] = ~begins[1:]
     unread_last = ~is_read & (versions.of_append[mops] == NOBODY) & ~followed
@@ -336,8 +345,9 @@ def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I6
 
 
 def _contradiction(txns: Txns, txn: int) -> tuple[int, str] | None:
-    """Return the first read that contradicts what came before it in the transaction, and what was due."""
-    state: dict[int, tuple[bool, list[int]]] = {}  # key: whether the beginning is known, and the end
+    """Return the first read that contradicts its transaction's earlier operations and its expected value, or None."""
+    # By key: whether the entire list is known, and its known suffix.
+    state: dict[int, tuple[bool, list[int]]] = {}
     for mop in range(int(txns.mop_start[txn]), int(txns.mop_start[txn + 1])):
         key = int(txns.key[mop])
         if txns.is_write[mop]:
@@ -355,7 +365,7 @@ def _contradiction(txns: Txns, txn: int) -> tuple[int, str] | None:
 
 
 def _reads_its_future(txns: Txns, txn: int) -> int | None:
-    """Return a read that shows an element which the transaction appends only later."""
+    """Return a read that contains an element that its own transaction appends only later, or None."""
     seen: dict[tuple[int, int], int] = {}
     for mop in range(int(txns.mop_start[txn]), int(txns.mop_start[txn + 1])):
         key = int(txns.key[mop])

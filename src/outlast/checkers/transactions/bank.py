@@ -1,4 +1,4 @@
-"""Accounts between which money moves: every read must show the same total. Source: jepsen.tests.bank."""
+"""The bank test: money moves between accounts, and every read must show the same total. Source: jepsen.tests.bank."""
 
 from __future__ import annotations
 
@@ -18,10 +18,12 @@ from outlast.history.op import Ops
 
 @dataclass(frozen=True, slots=True)
 class Bank:
-    """Snapshot reads of all balances add up.
+    """Checks that every read of all balances adds up to the same total.
 
-    total: what they add up to; None takes the first whole read's of each bank. negative_allowed: whether a
-    balance may be below 0.
+    Attributes:
+        total: The expected total. If it is None, each bank uses the total of its first read that has every
+            balance.
+        negative_allowed: Whether a balance may be below 0.
     """
 
     total: int | None = None
@@ -29,13 +31,13 @@ class Bank:
 
     @property
     def name(self) -> str:
-        """``bank``."""
         return "bank"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history: ``read`` ops whose value maps accounts to balances or lists these. The deadline is not needed.
+        """Check the ``read`` operations, ignoring the deadline. O(reads · accounts).
 
-        Raises HistoryError for a read of anything else. O(reads · accounts).
+        Raises:
+            HistoryError: A read is neither a map from accounts to balances nor a list of balances.
         """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
@@ -91,7 +93,7 @@ class Bank:
 
 
 def _balances(ops: Ops, read: int) -> dict[str, Decimal | None]:
-    """Return balances by account, exact. Raises HistoryError for a read of anything else."""
+    """Return a read's balances by account, as exact decimals. Raise HistoryError if the read is malformed."""
     text = None if ops.payload is None else ops.payload[read]
     balances = None if text is None else json.loads(text, parse_float=Decimal)
     if isinstance(balances, list):

@@ -1,4 +1,9 @@
-"""The transaction checkers: list-append and rw-register histories, judged against a consistency level."""
+"""Checks list-append and rw-register histories against a consistency level.
+
+Each checker first finds the anomalies that need no graph, and then searches the dependency graph for cycles.
+If that finds no violation, some levels also need a visibility check (visibility.py) or a search for a valid
+version order (no_order.py).
+"""
 
 from __future__ import annotations
 
@@ -65,35 +70,41 @@ _UNREAD_MATTER = ("cursor-stability", *(level for level in LEVELS if level.endsw
 
 
 _NIL_SOURCES_MAX = 256
-"""Ways in which reads of nil can have seen one of several writes of nil, or none, up to which all are tried."""
+"""The maximum number of ways to match reads of nil with writes that are tried exhaustively.
+
+If nil was also written explicitly, a read of nil may have seen the initial value or any of those writes.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ListAppend:
-    """Judges transactions that append to lists and read them. consistency: a level of ``PROSCRIBED``."""
+    """Checks transactions that append to lists and read them. ``consistency`` is a key of ``PROSCRIBED``."""
 
     consistency: str = "strict-serializable"
 
     def __post_init__(self) -> None:
-        """Refuse, before any run, what could not be judged after it. Raises MissingExtraError."""
+        """Raise MissingExtraError now, so that a missing dependency is not discovered only after the run."""
         require("transactions")
 
     @property
     def name(self) -> str:
-        """``list_append``."""
         return "list_append"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history; ``unknown`` when the deadline (monotonic ns) ends the search for cycles.
+        """Check a history. The verdict is ``unknown`` if the deadline, in monotonic nanoseconds, cuts a
+        search short.
 
-        Raises HistoryError for ops that are no transactions. Linear in micro-operations and elements, plus
-        sorting. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021).
+        The cost is linear in the micro-operations and list elements, plus sorting. Source: Kingsbury and
+        Alvaro, "Elle" (VLDB 2021).
+
+        Raises:
+            HistoryError: An operation is not a transaction.
         """
         ops = history.ops
         return _placed(self.judge(transactions(ops, lists=True), deadline), ops)
 
     def judge(self, txns: Txns, deadline: int) -> Finding:
-        """Judge transactions that are columnar already."""
+        """Check transactions that are already in columnar form."""
         return self.judge_at((self.consistency,), txns, deadline)[0]
 
     def judge_at(self, levels: Sequence[str], txns: Txns, deadline: int) -> list[Finding]:
@@ -114,7 +125,7 @@ class ListAppend:
                 return finding
             if level in BY_SIGHT:
                 return check_visibility(finding, order(), known, level, deadline)
-            # Elsewhere any order of appends that nobody read will do.
+            # At other levels, the order of the appends that were never read does not matter.
             if level in _UNREAD_MATTER and known.unread > 1:
                 return search_order(finding, order(), level, deadline)
             return finding
@@ -124,34 +135,35 @@ class ListAppend:
 
 @dataclass(frozen=True, slots=True)
 class RwRegister:
-    """Judges transactions that write and read registers, each value written once a key.
+    """Checks transactions that write and read registers. Each value must be written at most once per key.
 
-    consistency: a level of ``PROSCRIBED``. initial: what registers hold, frozen, before they are written; None
-    for nil.
+    Attributes:
+        consistency: A key of ``PROSCRIBED``.
+        initial: The frozen value that registers hold before their first write, or None for nil.
     """
 
     consistency: str = "strict-serializable"
     initial: Hashable = None
 
     def __post_init__(self) -> None:
-        """Refuse, before any run, what could not be judged after it. Raises MissingExtraError."""
+        """Raise MissingExtraError now, so that a missing dependency is not discovered only after the run."""
         require("transactions")
 
     @property
     def name(self) -> str:
-        """``rw_register``."""
         return "rw_register"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge history, as ListAppend does; when that shows nothing, search an order of versions.
+        """Check a history as ``ListAppend`` does. If that finds no violation, search for a valid version order.
 
-        O(m log m) and the search; ``unknown`` when that does not end in time.
+        The cost is O(m log m) plus the search. The verdict is ``unknown`` if the search does not finish in
+        time.
         """
         ops = history.ops
         return _placed(self.judge(transactions(ops, lists=False, initial=self.initial), deadline), ops)
 
     def judge(self, txns: Txns, deadline: int) -> Finding:
-        """Judge transactions that are columnar already."""
+        """Check transactions that are already in columnar form."""
         return self.judge_at((self.consistency,), txns, deadline)[0]
 
     @pause_gc()
@@ -175,15 +187,15 @@ class RwRegister:
 
 
 def _order_registers(finding: Finding, known: RegisterHistory, level: str, deadline: int) -> Finding:
-    """Return a pass, or what the search for a version order makes of it."""
+    """Run the visibility check or the version order search that a level needs, given a finding that passed so far."""
     if level not in BY_SIGHT and level not in ORDERS:
         return finding
     sources = [[INITIAL, *(w for w in known.nil_writers[key] if w != txn)] for txn, key, _ in known.nil_reads]
     too_many = math.prod(len(each) for each in sources) > _NIL_SOURCES_MAX
     if too_many:
-        sources = []  # without what they say, a failure is still one
+        sources = []  # Ignore the reads of nil. A violation that is found without them is still real.
     judged = finding
-    for nil_from in product(*sources):  # one that holds will do
+    for nil_from in product(*sources):  # One assignment without a violation is enough.
         order = OpenOrder.of_registers(known, nil_from)
         if level in BY_SIGHT:
             judged = check_visibility(finding, order, None, level, deadline)
@@ -199,7 +211,7 @@ def _order_registers(finding: Finding, known: RegisterHistory, level: str, deadl
 
 
 def _placed(finding: Finding, ops: Ops) -> Finding:
-    """Return the finding with node, timeline and LSN of each op in evidence, where the history knows them."""
+    """Add the node, timeline and LSN of each operation to a finding's evidence, if the history has them."""
     evidence = []
     for each in finding.evidence:
         places: dict[str, JSON] = {str(op): place for op in each.ops if (place := place_of(ops, op))}
@@ -215,7 +227,11 @@ def _twice(name: str, txns: Txns, mop: int, txn: int) -> Finding:
 
 @dataclass(frozen=True, slots=True)
 class _Found:
-    """The anomalies of a history, whatever the level. unfinished: why the search for cycles ended early."""
+    """The anomalies of a history, regardless of the level.
+
+    Attributes:
+        unfinished: Why the search for cycles ended early, or None if it finished.
+    """
 
     counts: dict[str, int]
     evidence: tuple[Evidence, ...]
@@ -225,7 +241,7 @@ class _Found:
 def _find(
     txns: Txns, anomalies: Anomalies, builder: GraphBuilder, explain: Explainer, deadline: int
 ) -> _Found:
-    """Search the graph for cycles, and return them with the anomalies that need none."""
+    """Search the graph for cycles, and combine them with the anomalies that were found without it."""
     add_process_order(builder, txns)
     add_real_time(builder, txns)
     graph: Graph = builder.graph()
@@ -236,7 +252,7 @@ def _find(
 
 
 def _weigh(name: str, consistency: str, txns: Txns, found: _Found) -> Finding:
-    """Weigh everything that was found against the level."""
+    """Build the finding for a level, which fails if the level forbids any of the anomalies that were found."""
     counts, evidence = found.counts, found.evidence
     guilty = [anomaly for anomaly in counts if anomaly in PROSCRIBED[consistency]]
     acked = int(np.count_nonzero(txns.outcome == int(Outcome.OK)))
@@ -280,7 +296,7 @@ def _evidence(
 
 
 def explain_cycle(txns: Txns, cycle: CycleWitness, explain: Explainer) -> Evidence:
-    """Return a cycle as evidence: its transactions T1 …, and for each edge the reason why it must be."""
+    """Return a cycle as evidence, with its transactions named T1, T2, … and the reason for each edge."""
     members = [txn for txn, _ in cycle.steps]
     names = {txn: f"T{number}" for number, txn in enumerate(members, 1)}
     sentences: list[str] = []
@@ -296,7 +312,8 @@ def explain_cycle(txns: Txns, cycle: CycleWitness, explain: Explainer) -> Eviden
             reason = explain(a, b, RW if kind & RW else kind)
             text, details = reason.text, reason.details
         label = "rw" if kind & RW else KIND_NAMES[kind]
-        sentence = text.replace("{a}", names[a]).replace("{b}", names[b])  # values have braces too
+        # Not str.format(), because the values in the text may contain braces.
+        sentence = text.replace("{a}", names[a]).replace("{b}", names[b])
         sentences.append(sentence)
         steps.append({"from": names[a], "to": names[b], "type": label, "why": sentence, **details})
     message = f"{cycle.name}: {'; '.join(sentences)}; these dependencies form a cycle"

@@ -1,19 +1,26 @@
-"""Which anomalies each consistency level rules out; docs/reference/consistency-models.md has the table.
+"""Defines which anomalies each consistency level forbids. docs/reference/consistency-models.md has the table.
 
-repeatable-read is Adya's PL-2.99, not SQL's: every cycle of item dependencies is out, and since our reads
-name their keys, every cycle we find is one. read-uncommitted and read-committed are his PL-1 and PL-2,
-cursor-stability is PL-CS with every read before a write of the key taken for the cursor's, serializable is
-PL-3. snapshot-isolation is the generalized one: a snapshot may be old; cycles without two adjacent
-anti-dependencies are out. Levels ask for the order of sessions where their name says so, and in read-atomic,
-causal and pram, as their sources have it: what these forbid is not said in cycles, see visibility.py.
-garbage-read (a value that nobody wrote) is of no level in Adya, whose histories cannot hold one; it is out
-everywhere here.
+The levels correspond to the literature as follows:
+
+- read-uncommitted, read-committed and serializable are Adya's PL-1, PL-2 and PL-3.
+- cursor-stability is PL-CS. Every read of a key before a write of that key is treated as a cursor read.
+- repeatable-read is Adya's PL-2.99, not SQL's level. It forbids every cycle of item dependencies. Reads here
+  always name their keys, so every cycle that is found is of that kind.
+- snapshot-isolation is generalized snapshot isolation, in which a snapshot may be stale. It forbids cycles
+  that do not have two adjacent anti-dependencies.
+
+A level requires session order if its name indicates that. So do read-atomic, causal and pram, as their
+sources define them. What those three forbid is not expressed as cycles; see visibility.py.
+
+garbage-read, a read of a value that was never written, belongs to none of Adya's levels because his histories
+cannot contain one. Here, every level forbids it.
 
 Sources: Adya, "Weak Consistency" (MIT 1999); Adya, Liskov, O'Neil, "Generalized Isolation Level Definitions"
 (ICDE 2000); Cerone and Gotsman, "Analysing Snapshot Isolation" (PODC 2016); Daudjee and Salem, "Lazy Database
 Replication with Snapshot Isolation" (VLDB 2006), for sessions; Bailis et al., "Highly Available Transactions"
-(VLDB 2013), for lost update; Biswas and Enea (OOPSLA 2019) for read atomic and causal; Lipton and Sandberg, "PRAM"
-(1988); Elle, consistency_model.clj, for dirty-update, incompatible-order and internal, and for the lattice.
+(VLDB 2013), for lost update; Biswas and Enea (OOPSLA 2019) for read atomic and causal; Lipton and Sandberg,
+"PRAM" (1988); Elle, consistency_model.clj, for dirty-update, incompatible-order and internal, and for the
+lattice.
 """
 
 from __future__ import annotations
@@ -22,11 +29,14 @@ from collections.abc import Iterable
 from typing import Final
 
 CYCLES: Final = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
-"""Cycles by what they are made of, worst first: write dependencies; with a read dependency; with one
-anti-dependency; with several, none next to another; with several, some adjacent."""
+"""The kinds of cycle, most severe first.
+
+G0 has only write dependencies, and G1c has at least one read dependency. G-single has exactly one
+anti-dependency. G-nonadjacent has several, of which no two are adjacent, and G2-item has adjacent ones.
+"""
 
 VARIANTS: Final = ("", "-process", "-realtime")
-"""Edges a cycle may have besides dependencies: none, the order of one process, that of real time."""
+"""The suffixes for the edges that a cycle uses besides dependencies: none, process order or real-time order."""
 
 _READ_UNCOMMITTED = frozenset({"G0", "duplicate-elements", "reordered-appends", "garbage-read"})
 _READ_COMMITTED = _READ_UNCOMMITTED | {
@@ -80,12 +90,12 @@ PROSCRIBED: Final[dict[str, frozenset[str]]] = {
     "strong-session-serializable": _SESSION_SERIALIZABLE,
     "strict-serializable": _STRICT,
 }
-"""The anomalies that may not occur, by level, weaker ones before stronger ones."""
+"""The anomalies that each level forbids. Weaker levels come before stronger ones."""
 
 LEVELS: Final = tuple(PROSCRIBED)
 
 BY_SIGHT: Final = ("pram", "read-atomic", "causal")
-"""Levels that say what a transaction must see: looked for only where they are asked for."""
+"""The levels that are defined by what a transaction must see. They are checked only when requested."""
 
 
 def split_variant(cycle: str) -> tuple[str, str]:
@@ -106,12 +116,12 @@ ORDERS: Final = {
     "strong-session-serializable": "no-serial-order-process",
     "strict-serializable": "no-serial-order-realtime",
 }
-"""What a level is found guilty of when versions can be ordered in no way that suits it; others need no search."""
+"""For each level, the anomaly to report if no version order satisfies it. Other levels need no search for one."""
 
 INFERRED: Final = {
     level: split_variant(anomaly)[1] for level, anomaly in ORDERS.items() if split_variant(anomaly)[1]
 }
-"""By level, whose order (-process, -realtime) tells it the order of versions too."""
+"""For the levels that have one, the order (``-process`` or ``-realtime``) from which version order is also inferred."""
 
 IMPLIED: Final[dict[str, frozenset[str]]] = {
     "G0": frozenset({"G1c"}),
@@ -120,12 +130,15 @@ IMPLIED: Final[dict[str, frozenset[str]]] = {
     "G-nonadjacent": frozenset({"G2-item"}),
     "G2-item": frozenset(),
 }
-"""Cycles that are not looked for where a worse one was found: they would only tell the same again. A cycle
-likewise implies its own variants. Source: Elle, consistency_model.clj implied-anomalies."""
+"""For each kind of cycle, the less severe kinds that are not searched for once it is found.
+
+They would only report the same problem again. A cycle also implies its own variants. Source: Elle,
+consistency_model.clj implied-anomalies.
+"""
 
 
 def implied_by(cycle: str) -> frozenset[str]:
-    """Return the cycles that need no search where cycle (with or without variant) was found."""
+    """Return the kinds of cycle that need no search once this one, with or without a variant, has been found."""
     base, variant = split_variant(cycle)
     bases = {base} | IMPLIED[base]
     later = VARIANTS[VARIANTS.index(variant) :]
@@ -133,14 +146,18 @@ def implied_by(cycle: str) -> frozenset[str]:
 
 
 def ruled_out(anomalies: Iterable[str]) -> tuple[str, ...]:
-    """Return the levels that cannot hold where these anomalies were found, weakest first."""
+    """Return the levels that these anomalies violate, weakest first."""
     names = frozenset(anomalies)
     return tuple(level for level in LEVELS if names & PROSCRIBED[level])
 
 
 def strongest(anomalies: Iterable[str], asked: str = "") -> tuple[str, ...]:
-    """Return the strongest levels that still may hold; several when none implies the other; none when even
-    read-uncommitted is out. Of those that are looked for only where they are asked for, only asked."""
+    """Return the strongest levels that these anomalies do not violate.
+
+    There are several if none implies the others, and none if every level is violated. cursor-stability and
+    the ``BY_SIGHT`` levels are checked only when requested, so they are considered only if they equal
+    ``asked``.
+    """
     unseen = {"cursor-stability", *BY_SIGHT} - {asked}
     out = {*ruled_out(anomalies), *unseen}
     left = [level for level in LEVELS if level not in out]

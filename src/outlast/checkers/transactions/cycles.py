@@ -1,11 +1,15 @@
-"""Finds and names cycles in dependency graphs.
+"""Finds and classifies cycles in dependency graphs.
 
-First, in linear time, which components hold which family of cycles: a ww cycle lies in a component of the ww
-edges alone; a cycle without adjacent anti-dependencies lies in a component of the graph in which one may not
-go on by rw after arriving by rw. Then, component by component, one short witness of each kind is searched,
-breadth first, worst kind first; kinds that a found one implies are skipped. So counts are of components, as
-in Elle. Sources: Adya (1999), chapter 4; Elle, txn.clj; the state-graph for nonadjacent cycles is its
-:extension idea.
+The first phase takes linear time, and finds which strongly connected components contain which family of
+cycles. For example, a ww cycle lies in a component of the ww edges alone. A cycle without adjacent
+anti-dependencies lies in a component of a state graph in which an rw edge cannot follow another rw edge.
+
+The second phase runs a bounded breadth-first search in each component for one short example, or witness, of
+each kind of cycle. It starts with the most severe kind, and skips the kinds that a found cycle implies. The
+counts are therefore numbers of components, as in Elle.
+
+Sources: Adya (1999), chapter 4; Elle, txn.clj. The state graph for nonadjacent cycles is Elle's :extension
+idea.
 """
 
 from __future__ import annotations
@@ -34,17 +38,22 @@ from outlast.history.op import I64, Mask
 from outlast.history.wording import plural
 
 _SEARCH_NODES = 400_000
-"""Nodes that the breadth-first searches for one kind in one component may visit together."""
+"""The total number of nodes that the searches for one kind of cycle in one component may visit."""
 _LANDINGS = 64
-"""Transactions behind one relay that are tried."""
+"""The limit on the nodes that are tried when an rw edge leads through relays to many transactions."""
 _WITNESSES = 3
-"""Witnesses of one kind in one component, of which the shortest is kept."""
+"""How many witnesses of one kind to find in one component. The shortest is kept."""
 _DATA = WW | WR
 
 
 @dataclass(frozen=True, slots=True)
 class CycleWitness:
-    """A witness. name: for example ``G-single-process``. steps: (transaction, kind of edge to the next)."""
+    """An example of a cycle.
+
+    Attributes:
+        name: The kind of cycle, such as ``G-single-process``.
+        steps: Pairs of a transaction and the kind of its edge to the next.
+    """
 
     name: str
     steps: tuple[tuple[int, int], ...]
@@ -52,14 +61,20 @@ class CycleWitness:
 
 @dataclass(slots=True)
 class Cycles:
-    """counts: components by kind of cycle. witnesses: a few of each. unfinished: why the search ended early."""
+    """The result of a search for cycles.
+
+    Attributes:
+        counts: The number of components that contain each kind of cycle.
+        witnesses: A few examples of each kind.
+        unfinished: Why the search ended early, or None if it finished.
+    """
 
     counts: dict[str, int] = field(default_factory=dict)
     witnesses: dict[str, list[CycleWitness]] = field(default_factory=dict)
     unfinished: str | None = None
 
     def add(self, cycle: CycleWitness, shown: int) -> None:
-        """Count a cycle and keep it if few are kept."""
+        """Count a cycle, and keep it as a witness unless ``shown`` of its kind are already kept."""
         self.counts[cycle.name] = self.counts.get(cycle.name, 0) + 1
         kept = self.witnesses.setdefault(cycle.name, [])
         if len(kept) < shown:
@@ -67,10 +82,11 @@ class Cycles:
 
 
 def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
-    """Return the kinds of cycles in a graph, a few witnesses of each, until the monotonic deadline (ns).
+    """Find the kinds of cycle in a graph, with up to ``shown`` witnesses of each.
 
-    Linear when there is none; else bounded by the deadline. A component whose kind could not be told in time
-    is counted under the weakest that it surely has.
+    This takes linear time if the graph is acyclic. Otherwise it stops at the deadline, in monotonic
+    nanoseconds. A component that could not be classified in time is counted under the least severe kind that
+    it is certain to contain.
     """
     cycles = Cycles()
     inner, component = cyclic_part(graph)
@@ -79,7 +95,7 @@ def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
     adjacency = _Adjacency(inner)
     implied: dict[int, set[str]] = {}
     for variant in VARIANTS:
-        # What follows from the order of a process may lie on a cycle of real time, too.
+        # A real-time cycle may also use edges that were derived from process order.
         kinds = VARIANT_KINDS[variant] | (PROCESS if variant == "-realtime" else 0)
         for base, starts in _candidates(inner, kinds):
             if not len(starts):
@@ -101,14 +117,15 @@ def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
                     cycles.add(cycle, shown)
                     known |= implied_by(cycle.name) | {cycle.name}
                 elif cycle is None and base != "G-single":
-                    # The component shows that there is one, or a worse one; only its members were not found in time.
+                    # The component proves that such a cycle or a worse one exists, although the bounded
+                    # search found no witness.
                     cycles.counts[name] = cycles.counts.get(name, 0) + 1
                     known |= implied_by(name) | {name}
     return _at_least(cycles, inner, component, implied)
 
 
 def _at_least(cycles: Cycles, inner: Graph, component: I64, implied: dict[int, set[str]]) -> Cycles:
-    """Count components in which no cycle could be named: that they are cyclic is certain."""
+    """Count the components in which no cycle was classified. They are still certain to contain one."""
     nameless = [home for home in np.unique(component[inner.src]).tolist() if not implied.get(home)]
     if nameless:
         kinds = int(np.bitwise_or.reduce(inner.kind[np.isin(component[inner.src], nameless)]))
@@ -123,7 +140,11 @@ def _at_least(cycles: Cycles, inner: Graph, component: I64, implied: dict[int, s
 
 
 def _candidates(graph: Graph, extra: int) -> Iterator[tuple[str, I64]]:
-    """Yield, for each kind of cycle, the edges from which its witness can start. extra: PROCESS, REALTIME or 0."""
+    """Yield each kind of cycle with the edges from which the search for its witness can start.
+
+    Args:
+        extra: The edge kinds to allow besides dependencies, as a mask of PROCESS and REALTIME.
+    """
     kind = graph.kind
     plain = _core(kind)
     writes = graph.only(WW | extra | STEP)
@@ -141,15 +162,16 @@ def _core(kind: np.ndarray[tuple[int], np.dtype[np.uint8]]) -> np.ndarray[tuple[
 
 
 def _inside(graph: Graph, part: Graph, wanted: Mask) -> I64:
-    """Return the wanted edges of graph whose ends share a component of part."""
+    """Return the ``wanted`` edges of ``graph`` whose ends are in the same strongly connected component of ``part``."""
     labels = components(part.n_nodes, part.src, part.dst)
     return np.flatnonzero(wanted & (labels[graph.src] == labels[graph.dst]))
 
 
 def _nonadjacent(graph: Graph, extra: int) -> I64:
-    """Return the rw edges that lie on a closed walk without two rw edges in a row.
+    """Return the rw edges that lie on a closed walk without two consecutive rw edges.
 
-    Each node has two states: arrived by rw (even after steps), or by anything else.
+    Each node has two states: reached by an rw edge, possibly followed by STEP edges, and reached by any other
+    edge.
     """
     allowed = (graph.kind & ~np.uint8(_DATA | RW | extra | STEP)) == 0
     n = graph.n_nodes
@@ -179,7 +201,7 @@ def _nonadjacent(graph: Graph, extra: int) -> I64:
 
 
 class _Adjacency:
-    """Out-edges by node, as lists: what a breadth-first search in Python wants."""
+    """Adjacency lists as plain Python lists, which a breadth-first search indexes faster than numpy arrays."""
 
     def __init__(self, graph: Graph) -> None:
         order = np.lexsort((graph.kind, graph.src))  # data dependencies before process and real time
@@ -192,10 +214,15 @@ class _Adjacency:
     def path(
         self, start: tuple[int, int], goal: int, kinds: int, *, nonadjacent: bool, avoid: int
     ) -> list[tuple[int, int]] | None:
-        """Return the shortest way as (node, kind of the edge into it), from after start to goal; None if none.
+        """Return the shortest path from ``start`` to ``goal``, or None if none is found within the budget.
 
-        start: (node, kind of the edge into it). kinds: of edges that may be used. nonadjacent: never RW after
-        RW. avoid: a node not to pass, −1 for none.
+        The path is a list of (node, kind of the edge into it), and excludes the start.
+
+        Args:
+            start: The first node and the kind of the edge into it.
+            kinds: The mask of the edge kinds that may be used.
+            nonadjacent: Whether to forbid two consecutive rw edges.
+            avoid: A node that the path must not visit, or −1.
         """
         if start[0] == goal:
             return []
@@ -217,7 +244,7 @@ class _Adjacency:
                         continue
                     arrives = after_rw if label == STEP else label & RW
                     if target == goal and arrives:
-                        continue  # the walk begins with an rw edge at goal
+                        continue  # The cycle leaves the goal by an rw edge, so it cannot arrive by one.
                 following = (target, arrives)
                 if following in came:
                     continue
@@ -240,9 +267,10 @@ class _Adjacency:
 
 
 def _witness(adjacency: _Adjacency, graph: Graph, base: str, extra: int, starts: I64) -> CycleWitness | None:
-    """Return a cycle of the kind through one of these edges, or None."""
+    """Return a short cycle of the kind ``base`` through one of the edges in ``starts``, or None."""
     data = {"G0": WW, "G1c": _DATA}.get(base, _DATA)
-    # Some edge of a cycle goes back in time, mostly an rw edge: the further back, the likelier.
+    # Every cycle has an edge that points back in time, usually an rw edge. Try the edges that point furthest
+    # back first, because they are the most likely to be on a cycle.
     target = np.minimum(graph.dst[starts], graph.n_txns - 1).astype(np.int64)
     starts = starts[np.argsort(target - graph.src[starts], kind="stable")]
     adjacency.budget = _SEARCH_NODES
@@ -259,7 +287,7 @@ def _witness(adjacency: _Adjacency, graph: Graph, base: str, extra: int, starts:
             kinds = data | extra | STEP | (RW if base == "G-nonadjacent" else 0)
             way = adjacency.path((v, label), u, kinds, nonadjacent=base == "G-nonadjacent", avoid=-1)
             cycle = None if way is None else _named(adjacency, u, [(v, label), *way])
-        # A search for nonadjacent ones may end with a single rw edge that an earlier, bounded search missed.
+        # A search for G-nonadjacent may find a G-single cycle that the earlier, bounded search missed.
         if cycle is not None and (cycle.name.startswith(base) or base == "G-nonadjacent"):
             tried += 1
             if shortest is None or len(cycle.steps) < len(shortest.steps):
@@ -273,7 +301,7 @@ def _adjacent_pair(adjacency: _Adjacency, u: int, v: int, label: int, extra: int
     """Return a cycle that begins with the rw edge u → v and another rw edge from v."""
     kinds = _DATA | RW | extra | STEP
     landing = [(v, [(v, label)])]
-    while landing and landing[-1][0] >= adjacency.n_txns:  # through relays to a transaction
+    while landing and landing[-1][0] >= adjacency.n_txns:  # Follow relays until a transaction is reached.
         node, way = landing.pop()
         landing += [
             (adjacency.dst[edge], [*way, (adjacency.dst[edge], adjacency.kind[edge])])
@@ -298,7 +326,10 @@ def _adjacent_pair(adjacency: _Adjacency, u: int, v: int, label: int, extra: int
 
 
 def _named(adjacency: _Adjacency, start: int, way: list[tuple[int, int]]) -> CycleWitness | None:
-    """Return the cycle from start along way back to start, relays left out; None when it meets itself."""
+    """Classify the cycle that leaves ``start`` along ``way``, omitting relays.
+
+    Return None if it is not a simple cycle.
+    """
     steps: list[tuple[int, int]] = []
     node, label = start, 0
     for target, kind in way:

@@ -1,4 +1,4 @@
-"""What the names of anomalies mean, once for reports and docs/reference/consistency-models.md."""
+"""The descriptions of the anomalies, shared by the reports and docs/reference/consistency-models.md."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ ANOMALIES: Final = {
     "no-snapshot-order": "no version order is consistent with snapshot isolation",
     "no-serial-order": "no version order is consistent with a serial execution",
 }
-"""By name, without variant."""
+"""The description of each anomaly, by its name without a variant suffix."""
 
 _VARIANTS: Final = {
     "": "",
@@ -41,6 +41,6 @@ _VARIANTS: Final = {
 
 
 def meaning(anomaly: str) -> str:
-    """Return what an anomaly means, in a sentence's words; "" for a name that is none of these."""
+    """Return the description of an anomaly, or "" if the name is unknown."""
     base, variant = split_variant(anomaly)
     return ANOMALIES[base] + _VARIANTS[variant] if base in ANOMALIES else ""

@@ -1,8 +1,9 @@
-"""Dependency graphs of transactions, as arrays of edges.
+"""Dependency graphs of transactions, stored as arrays of edges.
 
-Nodes 0 … n − 1 are transactions. Further nodes only pass on: a *barrier* stands for a moment of real time, a
-*relay* for "all of these". They keep the graph linear in the history where plain edges would be quadratic.
-The edge that enters one says what kind of dependency it is; edges that leave one are STEPs of it.
+Nodes 0 … n − 1 are transactions, and the remaining nodes are auxiliary. A *barrier* represents a moment in
+real time, and a *relay* represents a set of transactions. They keep the size of the graph linear in the
+history where direct edges would be quadratic. The edge from a transaction to an auxiliary node has the kind
+of the dependency, and the edges that leave an auxiliary node have the kind STEP.
 """
 
 from __future__ import annotations
@@ -20,18 +21,18 @@ from outlast.history.txn import Txns
 WW: Final = 1
 """The later transaction overwrote what the earlier one wrote."""
 WR: Final = 2
-"""The later one read what the earlier one wrote."""
+"""The later transaction read what the earlier one wrote."""
 RW: Final = 4
-"""The later one overwrote what the earlier one read: an anti-dependency."""
+"""The later transaction overwrote what the earlier one read. This is an anti-dependency."""
 PROCESS: Final = 8
-"""The same client ran one after the other."""
+"""The same client ran the later transaction after the earlier one."""
 REALTIME: Final = 16
-"""One was acknowledged before the other was invoked."""
+"""The earlier transaction was acknowledged before the later one was invoked."""
 STEP: Final = 32
-"""Goes on with the edge before it."""
+"""An edge from an auxiliary node, which continues the dependency that led to that node."""
 
 _FEW: Final = 48
-"""Nodes of a graph that is small."""
+"""Graphs with at most this many nodes are processed without scipy."""
 
 KIND_NAMES: Final = {WW: "ww", WR: "wr", RW: "rw", PROCESS: "process", REALTIME: "realtime"}
 VARIANT_KINDS: Final = dict(zip(VARIANTS, (0, PROCESS, REALTIME), strict=True))
@@ -42,8 +43,14 @@ U8Array = npt.NDArray[np.uint8]
 
 @dataclass(frozen=True, slots=True)
 class Graph:
-    """n_txns transactions, n_nodes nodes in all; edges src → dst of a kind. A kind may be RW | REALTIME: an
-    anti-dependency that is known by real time only."""
+    """A graph whose edge i goes from ``src[i]`` to ``dst[i]``.
+
+    Attributes:
+        n_txns: The number of transactions.
+        n_nodes: The number of nodes, including auxiliary ones.
+        kind: The kind of each edge, as a bit mask. For example, RW | REALTIME is an anti-dependency that is
+            known only from real time.
+    """
 
     n_txns: int
     n_nodes: int
@@ -52,14 +59,14 @@ class Graph:
     kind: U8Array
 
     def only(self, kinds: int) -> Graph:
-        """Return the graph with only edges whose kind is within kinds."""
+        """Return the subgraph of the edges whose kind has no bits outside ``kinds``."""
         keep = (self.kind & ~np.uint8(kinds)) == 0
         return Graph(self.n_txns, self.n_nodes, self.src[keep], self.dst[keep], self.kind[keep])
 
 
 @dataclass(slots=True)
 class GraphBuilder:
-    """Collects edges."""
+    """Collects edges and builds a ``Graph`` from them."""
 
     n_txns: int
     n_nodes: int = -1
@@ -71,7 +78,7 @@ class GraphBuilder:
         self.n_nodes = self.n_txns
 
     def nodes(self, count: int) -> int:
-        """Add nodes that pass on; return the first."""
+        """Add auxiliary nodes, and return the number of the first."""
         self.n_nodes += count
         return self.n_nodes - count
 
@@ -84,10 +91,10 @@ class GraphBuilder:
         self._kind.append(np.full(int(keep.sum()), kind, dtype=np.uint8))
 
     def add_all_pairs(self, src: list[int], dst: list[int], kind: int) -> None:
-        """Add an edge from each of src to each of dst but itself, in O(len(src) + len(dst)).
+        """Connect each node in ``src`` to each node in ``dst`` except itself, using O(len(src) + len(dst)) edges.
 
-        Relays P₀ … reach dst[0 … i], relays S₀ … reach dst[i …]; a source that is dst[i] itself enters
-        both sides of it. dst holds each transaction once.
+        Prefix relay i reaches dst[0 … i], and suffix relay i reaches dst[i …]. A source that is itself dst[i]
+        is connected to the prefix before i and the suffix after i. ``dst`` must not contain duplicates.
         """
         if len(src) * len(dst) <= 4 * (len(src) + len(dst)):
             self.add(np.repeat(src, len(dst)), np.tile(dst, len(src)), kind)
@@ -115,8 +122,7 @@ class GraphBuilder:
             self.add(sources, relays, kind)
 
     def graph(self) -> Graph:
-        """Return all edges."""
-        # Each column replaces its parts, so that the edges are not held twice.
+        # Replace each list of chunks with its concatenation, so that the edges are not held in memory twice.
         self._src[:] = [np.concatenate([np.zeros(0, np.int32), *self._src])]
         self._dst[:] = [np.concatenate([np.zeros(0, np.int32), *self._dst])]
         self._kind[:] = [np.concatenate([np.zeros(0, np.uint8), *self._kind])]
@@ -124,9 +130,10 @@ class GraphBuilder:
 
 
 def process_order(txns: Txns) -> tuple[I64, I64]:
-    """Return (earlier, later) of each process: each transaction after the last acknowledged one before it.
+    """Return (earlier, later) arrays that order each transaction after its process's previous acknowledged one.
 
-    What was not acknowledged may take effect at any later time: nothing comes after it. O(n log n).
+    An unacknowledged transaction may take effect at any later time, so nothing is ordered after it. O(n log
+    n).
     """
     possible = np.flatnonzero((txns.outcome != int(Outcome.FAIL)) & (txns.process >= 0))
     order = possible[np.lexsort((txns.invoke_pos[possible], txns.process[possible]))]
@@ -143,10 +150,10 @@ def add_process_order(builder: GraphBuilder, txns: Txns) -> None:
 
 
 def add_real_time(builder: GraphBuilder, txns: Txns) -> None:
-    """Order each acknowledged transaction before all that were invoked after its acknowledgement.
+    """Order each acknowledged transaction before all those that were invoked after its acknowledgement.
 
-    Completions that follow each other without an invocation between share a barrier; barriers are chained.
-    At most 3 n edges. O(n log n).
+    Consecutive completions with no invocation between them share a barrier, and the barriers form a chain.
+    This adds at most 3n edges. O(n log n).
     """
     acked = np.flatnonzero(txns.outcome == int(Outcome.OK))
     possible = np.flatnonzero(txns.outcome != int(Outcome.FAIL))
@@ -155,7 +162,7 @@ def add_real_time(builder: GraphBuilder, txns: Txns) -> None:
     is_completion = order < len(acked)
     begins = is_completion.copy()
     begins[1:] &= ~is_completion[:-1]
-    barrier = np.cumsum(begins) - 1  # of an invocation: the last one before it, −1 for none
+    barrier = np.cumsum(begins) - 1  # For an invocation, the last barrier before it, or −1.
     count = int(barrier[-1]) + 1 if len(barrier) else 0
     if count == 0:
         return
@@ -168,14 +175,14 @@ def add_real_time(builder: GraphBuilder, txns: Txns) -> None:
 
 
 def components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
-    """Return the strongly connected component of each node. O(nodes + edges). Source:
-    scipy.sparse.csgraph."""
+    """Return the strongly connected component of each node, using scipy.sparse.csgraph. O(nodes + edges)."""
     if not len(src):
         return np.arange(n_nodes, dtype=np.int64)
     if n_nodes <= _FEW:
         return _few_components(n_nodes, src, dst)
 
-    from scipy.sparse import csr_matrix  # here: half a second, and most runs have no transactions
+    # Imported late because it takes half a second, and most runs have no transactions.
+    from scipy.sparse import csr_matrix
     from scipy.sparse.csgraph import connected_components
 
     matrix = csr_matrix((np.ones(len(src), dtype=np.bool_), (src, dst)), shape=(n_nodes, n_nodes))
@@ -185,8 +192,8 @@ def components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
 
 
 def _few_components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
-    """Do the same for a small graph, sooner than a matrix is made. O(nodes²)."""
-    reaches = [1 << node for node in range(n_nodes)]  # as bits
+    """Compute the components by transitive closure, which for a small graph beats building a matrix. O(nodes²)."""
+    reaches = [1 << node for node in range(n_nodes)]  # Bit masks of the reachable nodes.
     sources, targets = src.tolist(), dst.tolist()
     for first, then in zip(sources, targets, strict=True):
         reaches[first] |= 1 << then

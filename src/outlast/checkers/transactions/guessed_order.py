@@ -1,13 +1,19 @@
-"""Is there an order of versions in which transactions could have run? For histories of any size.
+"""Decides whether a valid version order exists, for histories of any size, by repairing a guess.
 
-Guess one, and look for cycles in the graph of dependencies that it gives. Where there is none, the guess is the proof.
-Each cycle tells which guesses cannot all be right; a SAT solver finds others that can, and when there are none, that is
-the proof of the contrary. Where a level asks for no real time, real time is a guess too: most stores keep it, and it
-keeps the rest in place.
+The algorithm guesses an order and searches the resulting dependency graph for cycles. If there are none, the
+guess proves that an order exists. Otherwise each cycle becomes a clause, which states that the guesses behind
+its edges cannot all be right, and a SAT solver proposes new guesses. If the clauses are unsatisfiable, no
+order exists.
 
-Sources: Huang et al., "Efficient Black-box Checking of Snapshot Isolation in Databases" (PolySI, VLDB 2023), for the
-order of versions as a SAT problem with acyclicity; Zhang et al., "Viper" (EuroSys 2023), for trying the order of time
-first; Clarke et al., "Counterexample-guided abstraction refinement" (CAV 2000), for one cycle at a time.
+If the level does not require real-time order, real time is treated as one more guess. Most databases preserve
+it, and it keeps the other guesses close to the truth.
+
+Each round rebuilds the graph. A good first guess needs few rounds, but the worst case is exponential.
+
+Sources: Huang et al., "Efficient Black-box Checking of Snapshot Isolation in Databases" (PolySI, VLDB 2023),
+for version order as a SAT problem with acyclicity; Zhang et al., "Viper" (EuroSys 2023), for trying the order
+of time first; Clarke et al., "Counterexample-guided abstraction refinement" (CAV 2000), for adding one cycle
+at a time.
 """
 
 from __future__ import annotations
@@ -31,15 +37,18 @@ if TYPE_CHECKING:
     from pysat.solvers import Solver
 
 _KNOWN: Final = -1
-"""Label of an edge that is no guess. A guess is the place of the version that is followed by the next one; −2 − t that
-transaction t keeps real time."""
+"""The label of an edge that does not depend on a guess.
+
+A label p ≥ 0 is the guess that the version at position p comes before the one at p + 1. A label −2 − t is the
+guess that transaction t respects real time.
+"""
 _NODES: Final = 300_000
-"""Nodes that the searches for cycles may visit between two guesses."""
+"""The number of nodes that one pass of the search for cycles may visit."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Edges:
-    """Edges src → dst, each with the guess that it rests on."""
+    """Edges from ``src`` to ``dst``, each labelled with the guess that it depends on."""
 
     src: I64
     dst: I64
@@ -50,19 +59,23 @@ class _Edges:
 
     @property
     def columns(self) -> tuple[I64, I64, I64]:
-        """All columns."""
         return self.src, self.dst, self.label
 
     def where(self, mask: Mask) -> _Edges:
-        """Return some of them."""
+        """Return the edges that the mask selects."""
         return _Edges(*(column[mask] for column in self.columns))
 
 
 class GuessedOrder:
-    """One search. accesses: of the transactions that happened. variant: whose order must be kept. snapshot: whether
-    anti-dependencies in a row are fine.
+    """One search for a valid version order.
 
-    members: when there is no order, transactions among which there is none. guesses: how many were asked about.
+    Args:
+        accesses: The reads and writes of the transactions that took effect.
+        variant: The additional order to respect: "", ``-process`` or ``-realtime``.
+        snapshot: Whether cycles with consecutive anti-dependencies are allowed, as in snapshot isolation.
+
+    Attributes:
+        members: If there is no valid order, a set of transactions that already has none.
     """
 
     def __init__(self, history: OpenOrder, accesses: Accesses, *, variant: str, snapshot: bool) -> None:
@@ -70,9 +83,10 @@ class GuessedOrder:
         self._accesses = accesses
         self._snapshot = snapshot
         last, stale = last_instants(history, accesses, snapshot=snapshot)
-        self._free = stale  # transactions for which real time is not kept
+        self._free = stale  # The transactions that are exempt from real-time order.
         txns = history.txns
-        # Where each version stands now, and which version stands at each place.
+        # _at[p] is the version at position p of the current guess. _follows lists the positions whose
+        # successor has the same key.
         self._at = np.lexsort(
             (txns.invoke_pos[accesses.writer % len(txns)], last[accesses.writer], accesses.key)
         )
@@ -89,12 +103,15 @@ class GuessedOrder:
             np.tile(begins, 1 + snapshot).tolist(),
             np.tile(ends, 1 + snapshot).tolist(),
         )
-        self._guesses: dict[tuple[int, int], int] = {}  # (version, another of the key): its number, from 1
-        self._causes: list[tuple[list[int], list[int]]] = []  # clauses, and the transactions of their cycles
+        # The SAT variable, from 1, for each pair of versions of a key, and for (−1, t), the guess that
+        # transaction t respects real time.
+        self._guesses: dict[tuple[int, int], int] = {}
+        # Each clause, with the transactions of its cycle.
+        self._causes: list[tuple[list[int], list[int]]] = []
 
     def run(self, deadline: int) -> bool | None:
-        """Return whether there is an order, None when the deadline (monotonic ns) passes first."""
-        from pysat.solvers import Solver  # here: most runs have no transactions
+        """Return whether a valid order exists, or None if the deadline, in monotonic nanoseconds, passes first."""
+        from pysat.solvers import Solver  # Imported late because most runs have no transactions.
 
         with Solver("glucose4") as solver:
             while True:
@@ -113,7 +130,7 @@ class GuessedOrder:
                     return False
 
     def _cyclic(self) -> _Edges:
-        """Return the edges on cycles, as the guesses are now."""
+        """Return the edges that lie on cycles under the current guesses."""
         a, at, follows = self._accesses, self._at, self._follows
         place = np.empty(len(at), dtype=np.int64)
         place[at] = np.arange(len(at))
@@ -129,7 +146,8 @@ class GuessedOrder:
         kept = (self._known.label >= _KNOWN) | ~self._free[np.minimum(-2 - self._known.label, a.n - 1)]
         edges = self._known.where(kept) + overwrites
         nodes = self._nodes
-        if self._snapshot:  # arrived at by an anti-dependency: only other edges go on from there
+        # Anti-dependencies lead to a second copy of each node, which has no outgoing anti-dependencies.
+        if self._snapshot:
             again = edges.where(edges.src < a.n)
             edges += _Edges(again.src + nodes, again.dst, again.label)
             edges += _Edges(read_then.src, read_then.dst + nodes, read_then.label)
@@ -141,7 +159,7 @@ class GuessedOrder:
         return edges.where((labels[edges.src] == labels[edges.dst]) & cyclic[labels[edges.src]])
 
     def _contradictions(self, edges: _Edges) -> Iterator[tuple[list[int], list[int]]]:
-        """Yield clauses that the guesses do not satisfy, and the transactions of the cycle that each forbids."""
+        """Yield clauses that the current guesses violate, each with the transactions of the cycle that it forbids."""
         after: dict[int, list[tuple[int, int]]] = defaultdict(list)
         for source, target, label in zip(*(column.tolist() for column in edges.columns), strict=True):
             after[source].append((target, label))
@@ -154,7 +172,7 @@ class GuessedOrder:
         for near in (True, False):
             budget = _NODES
             for source, target, label in zip(*starts, strict=True):
-                # Once a guess is refuted, more cycles are worth no more time than the next guess takes.
+                # Once a cycle is found, spend no longer on finding more than the next round would take.
                 if budget <= 0 or (found and _NODES - budget > len(self._known.src) // 2):
                     break
                 if (label == _KNOWN and found) or label in used:
@@ -177,9 +195,13 @@ class GuessedOrder:
     def _way(
         self, after: dict[int, list[tuple[int, int]]], start: int, goal: int, until: int, most: int
     ) -> tuple[list[tuple[int, int]] | None, int]:
-        """Return the shortest way as (node, label of the edge into it), without start, and how many nodes were visited.
+        """Return the shortest path from ``start`` to ``goal`` or None, and the number of nodes that were visited.
 
-        until: nodes that begin later are left out. most: how many may be visited.
+        The path is a list of (node, label of the edge into it), and excludes the start.
+
+        Args:
+            until: Nodes that begin after this event position are skipped.
+            most: The maximum number of nodes to visit.
         """
         begins = self._begins
         came: dict[int, tuple[int, int]] = {start: (start, _KNOWN)}
@@ -203,7 +225,7 @@ class GuessedOrder:
         return way[::-1], visited
 
     def _literal(self, label: int) -> int:
-        """Return the number of a guess that holds now, negative when its contrary has the number."""
+        """Return the SAT literal that is true for the guess with this label."""
         if label < _KNOWN:
             return self._guesses.setdefault((-1, -2 - label), len(self._guesses) + 1)
         return self._ordered(int(self._at[label]), int(self._at[label + 1]))
@@ -217,7 +239,10 @@ class GuessedOrder:
         solver.add_clause(clause)
 
     def _guess_again(self, solver: Solver) -> bool:
-        """Change the guesses so that they satisfy all clauses, as few as may be; False when none do."""
+        """Change the guesses to satisfy all clauses, preferring the current ones.
+
+        Return False if that is impossible.
+        """
         key, writer = self._accesses.key, self._accesses.writer
         while True:
             place = np.empty(len(self._at), dtype=np.int64)
@@ -252,7 +277,7 @@ class GuessedOrder:
                 return True
 
     def _culprits(self) -> tuple[int, ...]:
-        """Return the transactions of cycles that together leave no guess."""
+        """Return the transactions of the cycles in an unsatisfiable core of the clauses."""
         from pysat.solvers import Solver
 
         with Solver("glucose4") as solver:
@@ -265,10 +290,11 @@ class GuessedOrder:
 
 
 def _moved(pairs: list[tuple[int, int]]) -> Iterator[tuple[int, list[int], list[int]]]:
-    """Yield stretches of versions that these pairs of places (first, then) put into another order.
+    """Yield the ranges of versions that must be reordered to satisfy these (first, then) pairs of positions.
 
-    As (where it begins, the places in their new order, none), or, where there is no such order, with a circle of places
-    that each come before the next.
+    Each result is (start of the range, its positions in their new order, cycle). The cycle is empty if the
+    range could be ordered. Otherwise it lists positions that must each come before the next, and the last
+    before the first.
     """
     stretches: list[list[int]] = []
     for then, first in sorted((then, first) for first, then in pairs if first > then):
@@ -302,8 +328,10 @@ def _moved(pairs: list[tuple[int, int]]) -> Iterator[tuple[int, list[int], list[
 
 
 def _known(history: OpenOrder, accesses: Accesses, variant: str) -> tuple[_Edges, int]:
-    """Return the edges that versions have no part in, and how many nodes there are. Where real time is a guess, its
-    edges are labelled."""
+    """Return the edges that do not depend on the version order, and the number of nodes.
+
+    If real time is only a guess, its edges are labelled with that guess.
+    """
     txns, n = history.txns, accesses.n
     builder = GraphBuilder(n)
     builder.add(accesses.earlier, accesses.later, WR)

@@ -1,9 +1,11 @@
-"""When transactions took effect, as far as times, reads and writes tell: a guess at the order of versions.
+"""Estimates when each transaction committed, to give ``guessed_order`` its first guess at the version order.
 
-Each took effect between its invocation and its acknowledgement, after what it read was written and before that was
-overwritten. What one bound excludes narrows the others. On a store that keeps real time, the last instant that is left
-to each writer orders the versions of a key nearly right. What is wrong, ``guessed_order`` finds and mends, so that
-nothing here must be true.
+A transaction takes effect between its invocation and its acknowledgement, after the versions that it read
+were written and before they were overwritten. The algorithm propagates these bounds for a few rounds, because
+each one narrows others. On a database that respects real time, sorting a key's writers by their latest
+possible commit time gives nearly the right order. The cost is O(m log m).
+
+The estimates do not have to be correct, because ``guessed_order`` finds and repairs any errors.
 
 Source: Gibbons and Korach, "Testing Shared Memories" (SIAM J. Computing 1997), for the zones of versions.
 """
@@ -20,19 +22,24 @@ from outlast.checkers.transactions.version_search import INITIAL
 from outlast.history.op import I64, Mask, Outcome
 
 _STEPS: Final = 1 << 12
-"""Instants between two events of a history."""
+"""The number of time steps between two consecutive events of a history."""
 _ROUNDS: Final = 4
-"""How often all bounds are drawn again."""
+"""The maximum number of rounds in which all bounds are recomputed."""
 _CHAIN: Final = 8
-"""Readers of readers of a write whose bounds reach it in one round."""
+"""The maximum number of dependency edges along which a bound is propagated in one round."""
 
 
 @dataclass(frozen=True, slots=True)
 class Accesses:
-    """Who wrote and read which version. n: transactions; n itself stands for nobody.
+    """Which transaction wrote and read each version, as arrays.
 
-    key, writer (v): versions, each key's in a row, first what it holds before it is written. reader, version (r): who
-    read which. earlier, later (c): whose write was read or overwritten by whom.
+    Attributes:
+        n: The number of transactions. As a writer, n stands for a key's initial state.
+        key, writer: One entry per version. The versions of a key are adjacent, and its initial state is
+            first.
+        reader, version: One entry per read, with its transaction and the index of the version that it saw.
+        earlier, later: One entry per known dependency, in which ``later`` read or overwrote a write of
+            ``earlier``.
     """
 
     n: int
@@ -45,7 +52,10 @@ class Accesses:
 
     @classmethod
     def of(cls, order: OpenOrder, reads: list[tuple[int, int, int]], among: list[int]) -> Accesses:
-        """Return the accesses of some transactions, that share no keys with others. O(m log m)."""
+        """Return the accesses of the transactions in ``among``, which must share no keys with the others.
+
+        O(m log m).
+        """
         n = len(order.txns)
         happened = np.zeros(n, dtype=np.bool_)
         happened[among] = True
@@ -69,9 +79,12 @@ class Accesses:
 
 
 def last_instants(history: OpenOrder, accesses: Accesses, *, snapshot: bool) -> tuple[I64, Mask]:
-    """Return the last instant at which each transaction can have been committed, n + 1, and who read stale versions.
+    """Return each transaction's latest possible commit time, and the mask of those that read a stale version.
 
-    snapshot: whether a transaction reads at an earlier instant than it commits. O(m log m).
+    The array of times has one extra entry, for the initial state. O(m log m).
+
+    Args:
+        snapshot: Whether a transaction may read at an earlier time than it commits.
     """
     txns, a = history.txns, accesses
     begin = np.append((txns.invoke_pos.astype(np.int64) + 1) * _STEPS, 0)
@@ -112,12 +125,12 @@ class _Bounds:
 
 
 def _overwritten(a: Accesses, committed: _Bounds, never: int) -> I64:
-    """Return by when each version was surely overwritten: by a writer that can only come after it."""
+    """Return the time by which each version was certainly overwritten by a writer that must come after it."""
     span = never + _STEPS
     first, last = committed.first[a.writer], committed.last[a.writer]
     order = np.argsort(a.key * span + first, kind="stable")
     codes = (a.key * span + first)[order]
-    # The least last instant from here to the key's end: running maxima from the end.
+    # Compute the minimum of ``last`` from each position to the end of its key, as a reversed running maximum.
     least = (
         span
         - np.maximum.accumulate(((a.key.max(initial=0) - a.key) * span + span - last)[order][::-1])[::-1]
@@ -129,7 +142,10 @@ def _overwritten(a: Accesses, committed: _Bounds, never: int) -> I64:
 
 
 def _leave_zones(a: Accesses, committed: _Bounds, started: _Bounds, fresh: Mask, never: int) -> None:
-    """Put writers before a version that was there from before to after they can have written."""
+    """Move a writer before another version of its key if its latest commit time lies inside that version's zone.
+
+    A zone is the period in which a version must have been current, so no other write can have committed then.
+    """
     span = never + _STEPS
     until = committed.first[a.writer].copy()
     np.maximum.at(until, a.version[fresh], started.first[a.reader[fresh]])

@@ -1,9 +1,11 @@
-"""Dependencies between transactions that append to lists and read them.
+"""Derives the dependencies between transactions that append to lists and read them.
 
-With the version order of each key known, every dependency follows: a version's append comes after the append
-before it (ww), a read after the append of the last element that it saw (wr), and before the append that came
-next (rw). An append that was never read comes after all that were. Source: Elle, list_append.clj; VLDB 2021,
-section 4.
+Once the version order of each key is known, every dependency follows from it. An append comes after the
+previous append (ww). A read comes after the append of the last element that it saw (wr), and before the next
+append (rw). An append that was never read comes after all those that were. The cost is O(m log m), plus the
+size of the reads.
+
+Source: Elle, list_append.clj; VLDB 2021, section 4.
 """
 
 from __future__ import annotations
@@ -29,9 +31,14 @@ from outlast.history.txn import Txns
 
 @dataclass(frozen=True, slots=True)
 class AppendHistory:
-    """A list-append history and all that is known of it. txn_of_mop (m). writer_txn (v): the transaction
-    that appended each version, NOBODY when it failed or there is none. again: the micro-operations on keys that
-    their transaction touches more than once, by transaction, key and place."""
+    """A list-append history with its version order and indexes.
+
+    Attributes:
+        txn_of_mop: The transaction of each micro-operation.
+        writer_txn: The transaction that appended each version, or NOBODY if it failed or does not exist.
+        again: The micro-operations on keys that their transaction accesses more than once, sorted by
+            transaction, key and position.
+    """
 
     txns: Txns
     txn_of_mop: I64
@@ -51,7 +58,7 @@ class AppendHistory:
         failed = txns.outcome[txn] == int(Outcome.FAIL) if len(txns) else txn < 0
         writer_txn = np.where((versions.writer == NOBODY) | failed, NOBODY, txn)
         code = txn_of_mop * max(txns.key_count, 1) + txns.key
-        order = np.argsort(code, kind="stable")  # all but sorted already
+        order = np.argsort(code, kind="stable")  # The codes are almost sorted already.
         twice = code[order[1:]] == code[order[:-1]]
         del code
         again = np.zeros(len(order), dtype=np.bool_)
@@ -61,14 +68,18 @@ class AppendHistory:
 
     @property
     def unread(self) -> int:
-        """How many appends that may have happened nobody read. O(m)."""
+        """The number of appends that did not fail and were never read. O(m)."""
         txns = self.txns
         unread = txns.is_write & (self.versions.of_append == NOBODY)
         return int(np.count_nonzero(unread & (txns.outcome[self.txn_of_mop] != int(Outcome.FAIL))))
 
     def updates(self) -> tuple[I64, I64]:
-        """Return (read, append): of each acknowledged transaction and key that it appended to after reading it, the
-        shortest read before its first append: if that is the newest, so are the others. O(m log m)."""
+        """Return (reads, appends) with one pair for each acknowledged transaction and key that it read and
+        then appended to.
+
+        The pair is the transaction's first append to the key and its shortest read before that. If the
+        shortest read saw the newest version, so did the others. O(m log m).
+        """
         txns, txn_of_mop = self.txns, self.txn_of_mop
         order = self.again[txns.known[self.again] & (txns.outcome[txn_of_mop[self.again]] == int(Outcome.OK))]
         begins = np.ones(len(order), dtype=np.bool_)
@@ -88,11 +99,11 @@ class AppendHistory:
     def add_dependencies(self, builder: GraphBuilder) -> None:
         """Add all ww, wr and rw edges. O(m log m)."""
         versions, writer = self.versions, self.writer_txn
-        happened = np.flatnonzero(writer != NOBODY)  # what failed may lie between
+        happened = np.flatnonzero(writer != NOBODY)  # Skip failed appends, and link their neighbours.
         wrote, key = writer[happened], versions.key[happened]
         adjacent = key[1:] == key[:-1]
         builder.add(wrote[:-1][adjacent], wrote[1:][adjacent], WW)
-        del happened, wrote, key, adjacent  # arrays of the history's size, at the peak of its memory
+        del happened, wrote, key, adjacent  # Free these large arrays, because memory use peaks here.
         reads = versions.reads
         seen = versions.of_read[reads]
         reader = self.txn_of_mop[reads]
@@ -107,7 +118,7 @@ class AppendHistory:
         self._add_unread(builder, reads[saw_all])
 
     def _add_unread(self, builder: GraphBuilder, saw_all: I64) -> None:
-        """Order the appends that nobody read after the last version of their key, and after who read that."""
+        """Order each append that was never read after its key's last version, and after the reads of that version."""
         txns, versions = self.txns, self.versions
         appends = np.flatnonzero(txns.is_write & (versions.of_append == NOBODY))
         appends = appends[txns.outcome[self.txn_of_mop[appends]] != int(Outcome.FAIL)]
@@ -173,7 +184,7 @@ class AppendHistory:
         return Reason("{b} depends on {a}", {})
 
     def _before(self, append: int) -> int:
-        """Return the version that an append came after: INITIAL for the first."""
+        """Return the version that precedes an append, or INITIAL if there is none."""
         key = int(self.txns.key[append])
         version = int(self.versions.of_append[append])
         first, end = int(self.versions.start[key]), int(self.versions.start[key + 1])

@@ -1,9 +1,11 @@
-"""Long fork: two readers see two independent writes in opposite orders.
+"""Detects long forks, in which two readers see two independent writes in opposite orders.
 
-Each key is written once. Then of any two reads of the same keys one must have seen all that the other has:
-sorted by how much they saw, each read must contain the one before it. Reads of different keys are compared on the
-keys that both read. Source: jepsen.tests.long-fork; the linear-time test by sorting is ours (subsets form a chain
-exactly when neighbours by size are nested).
+Each key is written once. Of any two reads of the same keys, one must therefore have seen every write that the
+other saw. The checker sorts the reads by how many writes they saw and compares neighbours, because sets form
+a chain exactly when neighbours by size are nested. That takes O(r log r) time for r reads. Reads of different
+sets of keys are compared on the keys that they share.
+
+Source: jepsen.tests.long-fork. The test by sorting is Outlast's addition.
 """
 
 from __future__ import annotations
@@ -24,17 +26,17 @@ from outlast.history.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class LongFork:
-    """Reads of the same keys form a chain."""
+    """Checks that the sets of writes seen by reads of the same keys form a chain under inclusion."""
 
     @property
     def name(self) -> str:
-        """``long_fork``."""
         return "long_fork"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge transactions of reads only, against writes of each key once. The deadline is not needed.
+        """Check the read-only transactions, ignoring the deadline.
 
-        ``unknown`` when a key is written twice, or read as two values that nobody wrote. O(r log r) for r reads.
+        The verdict is ``unknown`` if a key is written twice, or if a key with no recorded write is read as
+        two different values.
         """
         if (nothing := nothing_to_judge(self.name, history.ops)) is not None:
             return nothing
@@ -72,7 +74,11 @@ class LongFork:
         )
 
     def _unwritten(self, txns: Txns) -> Finding | None:
-        """Return what is said of a key that was read as something else than was written to it, or as two things."""
+        """Return a finding if a key was read with a value that was not written to it, or else None.
+
+        That is a failure if the key has a recorded write. If it has none, one value is accepted and a second
+        gives ``unknown``.
+        """
         mop_ok = txns.outcome[txns.txn_of_mop()] == int(Outcome.OK)
         seen = np.flatnonzero(~txns.is_write & mop_ok & (txns.value != NONE))
         written: dict[int, set[int]] = defaultdict(set)
@@ -96,7 +102,7 @@ class LongFork:
 
 
 _Read = tuple[frozenset[int], int]
-"""(keys that it saw written, transaction)."""
+"""A read, as (the keys for which it saw a write, its transaction)."""
 
 
 def _reads_by_keys(txns: Txns) -> dict[frozenset[int], list[_Read]]:
@@ -111,15 +117,16 @@ def _reads_by_keys(txns: Txns) -> dict[frozenset[int], list[_Read]]:
 
 
 def _forks(group: list[_Read]) -> list[tuple[_Read, _Read]]:
-    """Return neighbours by size, neither of which contains the other."""
+    """Sort the reads by size, and return the pairs of neighbours in which neither contains the other."""
     ordered = sorted(dict(group).items(), key=lambda read: len(read[0]))
     return [(a, b) for a, b in pairwise(ordered) if not a[0] <= b[0]]
 
 
 def _forks_across(groups: dict[frozenset[int], list[_Read]]) -> list[tuple[_Read, _Read]]:
-    """Return reads of different sets of keys that fork on two keys which both read, a pair of reads for each two.
+    """Find long forks between reads of different sets of keys. Return one pair of reads for each pair of
+    forked keys.
 
-    O(Σ keys seen · keys not seen, of reads that differ).
+    The cost is the sum, over all distinct reads, of (keys seen · keys not seen).
     """
     if len(groups) < 2:
         return []
@@ -135,7 +142,7 @@ def _forks_across(groups: dict[frozenset[int], list[_Read]]) -> list[tuple[_Read
 
 
 def _explain(ops: Ops, txns: Txns, a: _Read, b: _Read) -> Evidence:
-    """Return the two reads, where each was served, and the writes that they saw in opposite orders."""
+    """Return evidence with the two reads, where each was served, and the writes that they saw in opposite orders."""
     common = _keys(txns, a[1]) & _keys(txns, b[1])
     only_a, only_b = min((a[0] - b[0]) & common), min((b[0] - a[0]) & common)
     first, second = int(txns.op[a[1]]), int(txns.op[b[1]])
@@ -161,7 +168,7 @@ def _keys(txns: Txns, txn: int) -> set[int]:
 
 
 def _write(txns: Txns, key: int) -> int | None:
-    """Return the op that wrote a key, rather one that may have happened than one that failed; None without one."""
+    """Return the index of the operation that wrote a key, preferring one that did not fail, or None."""
     mops = np.flatnonzero(txns.is_write & (txns.key == key))
     writers = np.searchsorted(txns.mop_start, mops, side="right") - 1
     happened = writers[txns.outcome[writers] != int(Outcome.FAIL)]

@@ -1,7 +1,12 @@
-"""Asks of a history in which nothing else was found whether its versions can be ordered at all.
+"""Checks whether any valid version order exists, for a history in which no other violation was found.
 
-Registers show little of the order of their versions. Lists show all of it but where appends that nobody read belong
-among each other, which matters on snapshots alone: two that wrote one key may not overlap.
+Register histories reveal little of their version order. List histories reveal all of it, except the relative
+order of the appends that were never read. That order matters only for cursor stability and for snapshot
+isolation, under which two transactions that write the same key must not overlap.
+
+The transactions are split into groups that share keys. Small groups are searched exhaustively
+(version_search.py), and the rest by repairing a guess (guessed_order.py). The cost is O(m log m) if the
+timing nearly determines the order, and exponential in the worst case.
 """
 
 from __future__ import annotations
@@ -25,11 +30,14 @@ from outlast.history.txn import Txns
 from outlast.units import NS_PER_S
 
 FEW: Final = 100
-"""Transactions that share keys, directly or by others, up to which all that follows from each choice is drawn at once;
-for more, an order is guessed and mended."""
+"""The largest group of transactions that is searched exhaustively.
+
+Transactions that share a key, directly or through others, are in one group. For a larger group, the checker
+starts from a likely order and repairs its conflicts.
+"""
 
 SEARCH_S: Final = 1.0
-"""How long that may take, before an order is guessed there too."""
+"""The total time for the exhaustive searches. Groups that are still undecided then are treated like large ones."""
 
 _SAID: Final = {
     "no-cursor-order": "without another write between their read and write of a key",
@@ -41,7 +49,11 @@ _KEEPING: Final = {"": "", "-process": ", in session order", "-realtime": ", in 
 
 @dataclass(frozen=True, slots=True)
 class _Component:
-    """Transactions that share keys, in order of invocation; all others are their places here."""
+    """A group of transactions that share keys.
+
+    ``txns`` lists them in order of invocation. The other fields refer to a transaction by its index in
+    ``txns``.
+    """
 
     txns: list[int]
     writers: dict[int, list[int]]
@@ -51,10 +63,13 @@ class _Component:
 
 
 def search_order(finding: Finding, history: OpenOrder, consistency: str, deadline: int) -> Finding:
-    """Return the finding, or what a search for an order of versions adds to it; ``unknown`` when it did not end.
+    """Search for a valid version order, and return the finding unchanged if there is one.
 
-    finding: what showed without a search, a pass. deadline: monotonic ns. Exponential at worst; O(m log m) where times
-    tell the order nearly, see guessed_order.py.
+    Otherwise the verdict becomes ``fail``, or ``unknown`` if the search does not finish.
+
+    Args:
+        finding: The result of the checks so far, which passed.
+        deadline: The deadline in monotonic nanoseconds.
     """
     anomaly = ORDERS.get(consistency)
     if anomaly is None:
@@ -63,8 +78,9 @@ def search_order(finding: Finding, history: OpenOrder, consistency: str, deadlin
     components, left = _components(history, sessions=variant == "-process")
     until = min(deadline, now_ns() + int(SEARCH_S * NS_PER_S))
     for component in components:
-        # Real time leaves little to try, and an order that keeps it will do for every level; not where a transaction
-        # may read two versions of a key, since one order has room for one.
+        # Try a serial order in real time first. It leaves few choices, and satisfies every level. Cursor
+        # stability uses its own real-time variant, because it lets a transaction read two versions of a key,
+        # which no serial order allows.
         strongest = "no-cursor-order" if base == "no-cursor-order" else "no-serial-order"
         answer = _search(history, component, f"{strongest}-realtime").run(until)
         if answer is False and anomaly != "no-serial-order-realtime":
@@ -78,7 +94,10 @@ def search_order(finding: Finding, history: OpenOrder, consistency: str, deadlin
 def _guess(
     finding: Finding, history: OpenOrder, among: list[int], anomaly: str, consistency: str, deadline: int
 ) -> Finding:
-    """Judge transactions that are too many for all conclusions: an order that keeps more than is asked for will do."""
+    """Check the transactions that the exhaustive search did not decide, by guessing an order and repairing it.
+
+    Stricter orders are tried first, because an order that satisfies a stricter level also satisfies this one.
+    """
     base, _ = split_variant(anomaly)
     cursor = base == "no-cursor-order"
     accesses = Accesses.of(history, history.updates if cursor else history.reads, among)
@@ -106,10 +125,10 @@ def _failed(
     consistency: str,
     deadline: int,
 ) -> Finding:
-    """Return that these transactions can be ordered in no way that suits the anomaly's level."""
+    """Return the failed finding for transactions that have no valid order at the anomaly's level."""
     base, variant = split_variant(anomaly)
     conflict = None
-    for weaker in VARIANTS[: VARIANTS.index(variant) + 1]:  # is so much order to blame?
+    for weaker in VARIANTS[: VARIANTS.index(variant) + 1]:  # Report the weakest variant that still fails.
         search = _search(history, component, base + weaker)
         if search.run(deadline) is False:
             anomaly, conflict = base + weaker, search.conflict
@@ -162,8 +181,11 @@ def _search(history: OpenOrder, component: _Component, anomaly: str) -> VersionS
 
 
 def _after(txns: Txns, members: list[int], variant: str) -> list[int]:
-    """Return for each transaction the bits of those that surely came after it: its client's later ones, and in real
-    time all that were invoked after its acknowledgement."""
+    """Return, for each transaction, the bit mask of the transactions that certainly came after it.
+
+    These are its client's later transactions and, for ``-realtime``, all that were invoked after its
+    acknowledgement.
+    """
     if not variant:
         return [0] * len(members)
     begins = txns.invoke_pos[members]  # ascending
@@ -186,9 +208,17 @@ def _after(txns: Txns, members: list[int], variant: str) -> list[int]:
 
 
 def _components(history: OpenOrder, *, sessions: bool) -> tuple[list[_Component], list[int]]:
-    """Return the transactions that happened by the keys they share, the smallest components first, and those of
-    components with more than FEW. sessions: whether a client's transactions belong together, too: an order that keeps
-    real time, or none, can be found for each component alone, one that keeps each client's cannot."""
+    """Group the transactions that took effect by the keys that they share.
+
+    Args:
+        sessions: Whether a client's transactions must also be in one group. An order that respects real time,
+            or no extra order, can be found for each group separately. One that respects only session order
+            cannot.
+
+    Returns:
+        The groups with at most ``FEW`` transactions, smallest first, and the transactions of all larger
+            groups.
+    """
     happened = set(np.flatnonzero(history.txns.outcome == int(Outcome.OK)).tolist()) | history.seen
     roots: dict[int, int] = {}
 
@@ -218,7 +248,11 @@ def _components(history: OpenOrder, *, sessions: bool) -> tuple[list[_Component]
 
 
 def _built(history: OpenOrder, component_of: dict[int, int]) -> dict[int, _Component]:
-    """Return components by number. component_of: by transaction, the number; others are left out. O(m)."""
+    """Build the groups, and return them by number. O(m).
+
+    Args:
+        component_of: The group number of each transaction. Transactions that it does not list are omitted.
+    """
     components: dict[int, _Component] = {}
     place: dict[int, int] = {}
     home: dict[int, _Component] = {}

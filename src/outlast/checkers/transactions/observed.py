@@ -1,4 +1,4 @@
-"""What a transaction checker has seen before any cycle is searched: anomalies, edges, and reasons for edges."""
+"""Types and helpers that the transaction checkers share for recording anomalies and explaining dependencies."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from outlast.history.txn import Txns
 _T = TypeVar("_T")
 
 CASES_SHOWN = 4
-"""Cases of one anomaly that become evidence; all are counted."""
+"""The number of cases of each anomaly that become evidence. All cases are counted."""
 
 
 @dataclass(slots=True)
 class Anomalies:
-    """Counts by name and a few cases of each."""
+    """The count of each anomaly by name, with a few cases of each as evidence."""
 
     counts: dict[str, int] = field(default_factory=dict)
     cases: dict[str, list[Evidence]] = field(default_factory=dict)
 
     def add(self, name: str, count: int, cases: Iterable[Evidence]) -> None:
-        """Note count cases of an anomaly, if there are any; cases are drawn until enough are shown."""
+        """Add ``count`` cases of an anomaly, and take evidence from ``cases`` until ``CASES_SHOWN`` are kept."""
         if count == 0:
             return
         self.counts[name] = self.counts.get(name, 0) + count
@@ -36,7 +36,7 @@ class Anomalies:
             shown.append(case)
 
     def _count(self, name: str, found: Collection[_T]) -> Iterable[_T]:
-        """Count the cases of an anomaly, and return as many of them as there is room to ``_show``."""
+        """Count all cases of an anomaly, and return those that still fit in the evidence, to be passed to ``_show``."""
         self.add(name, len(found), ())
         return islice(found, max(0, CASES_SHOWN - len(self.cases.get(name, ()))))
 
@@ -46,24 +46,24 @@ class Anomalies:
 
 @dataclass(frozen=True, slots=True)
 class Reason:
-    """Why one transaction comes before another. text: with {a} and {b} for their names."""
+    """Why one transaction comes before another. In ``text``, {a} and {b} are placeholders for their names."""
 
     text: str
     details: dict[str, JSON]
 
 
 Explainer = Callable[[int, int, int], Reason]
-"""From (earlier transaction, later transaction, kind) to the reason for the edge."""
+"""A function that takes (earlier transaction, later transaction, edge kind) and returns the reason for the edge."""
 
 
 def case(anomaly: str, txns: Txns, members: Iterable[int], message: str, **details: JSON) -> Evidence:
-    """Return a case of an anomaly as evidence. members: the transactions involved."""
+    """Return one case of an anomaly as evidence. ``members`` are the transactions involved."""
     ops = tuple(int(txns.op[txn]) for txn in members)
     return Evidence(f"{anomaly}: {message}", ops=ops, details={"anomaly": anomaly, **details})
 
 
 def show(txns: Txns, txn: int) -> str:
-    """Return a transaction as its client wrote it: ``append x 3, r y [1 2]``."""
+    """Format a transaction for a message, such as ``append x 3, r y [1 2]``."""
     parts = []
     verb = "append" if len(txns.elements) else "w"
     for mop in range(int(txns.mop_start[txn]), int(txns.mop_start[txn + 1])):
@@ -80,7 +80,7 @@ def show(txns: Txns, txn: int) -> str:
 
 
 def show_list(txns: Txns, mop: int) -> str:
-    """Return what a list read gave, shortened in the middle when it is long."""
+    """Format the result of a list read, omitting the middle of a long list."""
     elements = [txns.value_name(element) for element in txns.list_of(mop).tolist()]
     if len(elements) > 12:
         elements = [*elements[:4], "…", *elements[-6:]]

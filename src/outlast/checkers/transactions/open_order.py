@@ -1,6 +1,7 @@
-"""What a history leaves open about the order of versions.
+"""The partial version order that a history reveals, in one form for both registers and lists.
 
-Registers show little of it. Lists show all of it but where appends that nobody read belong among each other.
+Register histories reveal little of their version order. List histories reveal all of it, except the relative
+order of the appends that were never read.
 """
 
 from __future__ import annotations
@@ -22,10 +23,19 @@ from outlast.history.txn import Txns
 
 @dataclass(frozen=True, slots=True)
 class OpenOrder:
-    """What is known of the versions of all keys. reads: (transaction, key, who wrote what it saw, or INITIAL), of
-    those that were acknowledged. updates: those of them that come last before the reader writes the key. writers:
-    by key, who may have written it. chain: (earlier, later) writers of versions, and of what was read and its
-    reader. seen: transactions that happened although nobody acknowledged them."""
+    """What is known about the versions of all keys.
+
+    Attributes:
+        reads: The (transaction, key, writer of the version seen or INITIAL) of the reads in acknowledged
+            transactions.
+        updates: The same for reads that are followed by a write of the key, with one read per transaction and
+            key.
+        writers: For each key, the transactions that may have written it.
+        chain: The known (earlier, later) pairs of transactions, in which the later read or overwrote the
+            earlier's write.
+        seen: The transactions whose writes were read, and which therefore took effect even if they were not
+            acknowledged.
+    """
 
     txns: Txns
     reads: list[tuple[int, int, int]]
@@ -36,7 +46,11 @@ class OpenOrder:
 
     @classmethod
     def of_registers(cls, history: RegisterHistory, nil_from: Iterable[int] = ()) -> OpenOrder:
-        """Return what a register history shows. nil_from: who wrote what each of its nil_reads saw. O(reads)."""
+        """Build the partial order of a register history. O(reads).
+
+        Args:
+            nil_from: The writer to assume for each entry of ``history.nil_reads``.
+        """
         acked = history.txns.outcome == int(Outcome.OK)
         reads = [
             (txn, key, INITIAL if value == NONE else history.writer[key, value])
@@ -67,7 +81,7 @@ class OpenOrder:
 
     @classmethod
     def of_lists(cls, history: AppendHistory) -> OpenOrder:
-        """Return what a list history shows. O(m)."""
+        """Build the partial order of a list-append history. O(m)."""
         txns, versions, writer_txn = history.txns, history.versions, history.writer_txn
         acked = txns.outcome == int(Outcome.OK)
         reads: set[tuple[int, int, int]] = set()
@@ -78,7 +92,7 @@ class OpenOrder:
             key = int(txns.key[mop])
             while (
                 version >= 0 and writer_txn[version] == txn
-            ):  # before its own appends it saw what they follow
+            ):  # Skip the transaction's own appends, to find the version that they follow.
                 version = version - 1 if version > versions.start[key] else INITIAL_VERSION
             writer = INITIAL if version == INITIAL_VERSION else int(writer_txn[version])
             if writer != NOBODY or version == INITIAL_VERSION:
@@ -99,7 +113,7 @@ class OpenOrder:
                     chain[last[key], txn] = None
                 writers[key][txn] = None
         seen = set(writer_txn[writer_txn != NOBODY].tolist())
-        for mop in versions.reads[~versions.is_prefix].tolist():  # pram allows them
+        for mop in versions.reads[~versions.is_prefix].tolist():  # PRAM allows such reads.
             if acked[history.txn_of_mop[mop]]:
                 elements = txns.list_of(mop)
                 appends = history.index.find(np.full(len(elements), txns.key[mop]), elements)

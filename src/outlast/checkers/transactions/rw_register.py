@@ -1,11 +1,18 @@
-"""Dependencies between transactions that write and read registers.
+"""Derives the dependencies between transactions that write and read registers.
 
-Each value is written once a key, so a read tells its write (wr). The order of versions can only be inferred,
-in part: nil comes before every value; a transaction that reads one value of a key and then writes another
-puts the second after the first; and, for strict serializability only, a write that was acknowledged before
-another was invoked comes before it. Whether the rest can be ordered at all is searched in version_search.py.
-Source: Elle, rw_register.clj (initial state, wfr-keys; its linearizable-keys also uses reads, where our real-time
-edges find the same stale reads with a better witness).
+Each value is written once per key, so a read identifies its write (wr). The version order can be inferred
+only in part, by these rules:
+
+- Nil comes before every value.
+- If a transaction reads one value of a key and then writes another, the second comes after the first.
+- At levels that require real-time order, a write that was acknowledged before another was invoked comes
+  first. The same holds within each process at levels that require session order (see
+  ``consistency.INFERRED``).
+
+no_order.py then checks whether the remaining versions can be ordered at all.
+
+Source: Elle, rw_register.clj (initial state, wfr-keys). Elle's linearizable-keys also uses reads. Here, the
+real-time edges find the same stale reads, with a better witness.
 """
 
 from __future__ import annotations
@@ -22,23 +29,33 @@ from outlast.history.op import NONE, Mask, Outcome
 from outlast.history.txn import Txns
 
 _FEW_PAIRS = 64
-"""Pairs of readers and writers of one version that become edges at once, together with those of other versions."""
+"""The largest number of (reader, later writer) pairs of one version that get direct edges. More may use relays."""
 
 Version = tuple[int, int]
-"""(key, value); the value is NONE for nil."""
+"""A version, as (key, value). The value is NONE for nil."""
 
 
 @dataclass(slots=True)
 class RegisterHistory:
-    """A register history. writer: by version, the transaction whose last write of the key it is;
-    overwritten: by version, the transaction that overwrote it itself; aborted: by version, the failed one.
-    readers: by version, who read it before writing the key. internal: transactions that contradict
-    themselves, with the read and what was due. future: transactions that read what they write later, with the
-    read. moved: transactions that read two versions of a key before writing it, with a read. writers: by key, who may
-    have written it. updates: by version, who read it last before writing the key, and the value. nil_writers: by key,
-    whose last write of it was nil. nil_reads: acknowledged (transaction, key, whether it wrote the key later) of reads
-    that gave nil where nil was written, so that nobody can tell which write they saw, if any. duplicate:
-    (micro-operation, transaction) of a value written twice."""
+    """A register history, indexed by version.
+
+    Attributes:
+        writer: For each version, the transaction that wrote it as its last write of the key.
+        overwritten: For each version that its own transaction overwrote, that transaction.
+        aborted: For each version that a failed transaction wrote, that transaction.
+        readers: For each version, the transactions whose first access to the key was a read of that version.
+        reads: The distinct (transaction, version) pairs of all reads.
+        internal: The (transaction, read, expected value) of reads that contradict their own transaction.
+        future: The (transaction, read) of reads that returned a value that their transaction wrote later.
+        moved: The (transaction, read) of transactions that read two versions of a key before writing it.
+        updates: For each version, the (transaction, new value) of the acknowledged transactions that read it
+            last before writing the key.
+        writers: For each key, the transactions that may have written it.
+        nil_writers: For each key, the transactions whose last write of it was nil.
+        nil_reads: The acknowledged reads of nil on keys to which nil was also written, as (transaction, key,
+            whether it later wrote the key). Such a read may have seen any of those writes, or none.
+        duplicate: The (micro-operation, transaction) of a value that was written twice, or None.
+    """
 
     txns: Txns
     writer: dict[Version, int] = field(default_factory=dict)
@@ -57,7 +74,7 @@ class RegisterHistory:
 
     @classmethod
     def of(cls, txns: Txns) -> RegisterHistory:
-        """Return the history, read once. About 1 µs a micro-operation."""
+        """Build the indexes in one pass, which takes about 1 µs per micro-operation."""
         history = cls(txns)
         starts, outcomes = txns.mop_start.tolist(), txns.outcome.tolist()
         rows = list(
@@ -83,7 +100,7 @@ class RegisterHistory:
         state: dict[int, int] = {}
         wrote: dict[int, int] = {}
         began: dict[int, int] = {}
-        held: dict[int, int] = {}  # what was read last before the key was written
+        held: dict[int, int] = {}  # The last value read from each key before writing it.
         saw: dict[Version, int] = {}
         moved: dict[int, int] = {}
         contradicts = None
@@ -124,7 +141,7 @@ class RegisterHistory:
             self.internal.append(contradicts)
 
     def _write(self, txn: int, version: Version, before: int | None, mop: int, *, failed: bool) -> None:
-        """Note a write. before: what the transaction wrote to the key before it, None for nothing."""
+        """Record a write. ``before`` is the transaction's previous write of the key, or None."""
         key, value = version
         if not failed and before is not None and before != NONE:
             self.overwritten[key, before] = txn
@@ -133,11 +150,11 @@ class RegisterHistory:
             return
         if version in self.writer or version in self.overwritten or version in self.aborted:
             self.duplicate = self.duplicate or (mop, txn)
-        # Noted at once, so that a value that one transaction writes twice is seen too.
+        # Record it immediately, so that a value that one transaction writes twice is also detected.
         (self.aborted if failed else self.writer)[version] = txn
 
     def find_direct(self) -> Anomalies:
-        """Return the anomalies that show without any cycle. O(reads)."""
+        """Return the anomalies that need no search for cycles. O(reads)."""
         txns, anomalies = self.txns, Anomalies()
         name, value = txns.key_name, txns.value_name
         acked = txns.outcome == int(Outcome.OK)
@@ -171,7 +188,7 @@ class RegisterHistory:
         return anomalies
 
     def _add_strange_reads(self, anomalies: Anomalies, acked: Mask) -> None:
-        """Note reads of what nobody wrote, and of what the reader itself writes later."""
+        """Record the garbage-read, G-cursor and future-read anomalies."""
         txns = self.txns
         name, value = txns.key_name, txns.value_name
         garbage = {
@@ -201,9 +218,10 @@ class RegisterHistory:
             anomalies._show(case("future-read", txns, (txn,), message))
 
     def add_dependencies(self, builder: GraphBuilder, anomalies: Anomalies, inferred: str = "") -> None:
-        """Add the edges, and note keys whose versions come before themselves.
+        """Add the dependency edges, and record a cyclic-versions anomaly for each cycle in the version order.
 
-        inferred: -process or -realtime when versions follow that order too.
+        Args:
+            inferred: ``-process`` or ``-realtime`` if the versions must also follow that order, or else "".
         """
         pairs = [(self.writer[v], txn) for txn, v in self.reads if v in self.writer]
         if pairs:
@@ -214,7 +232,7 @@ class RegisterHistory:
         self._add_order(builder, order, 0)
         self._add_initial(builder)
         if inferred and len(self.txns) and self.txns.complete_pos.min() > self.txns.invoke_pos.max():
-            inferred = "-process"  # all overlap: there is no other time to tell from
+            inferred = "-process"  # All transactions overlap, so only process order is known.
         if inferred:
             self._add_order(builder, self._write_order(inferred), VARIANT_KINDS[inferred])
 
@@ -228,15 +246,16 @@ class RegisterHistory:
         ]
 
     def _write_order(self, inferred: str) -> list[tuple[Version, Version]]:
-        """Return (earlier, later) versions by real time, or that of a process, without those that follow from others.
+        """Return the (earlier, later) versions that real time or process order implies, without transitive pairs.
 
-        As in Elle's realtime-graph: a buffer of acknowledged writes that no other acknowledged write covers.
+        Like Elle's realtime-graph, this keeps a frontier of the acknowledged writes that no later
+        acknowledged write has superseded.
         """
         by_key: dict[tuple[int, int], list[tuple[int, bool, int]]] = defaultdict(list)
         txns = self.txns
         processes = txns.process.tolist() if inferred == "-process" else [0] * len(txns)
         begins = txns.invoke_pos.tolist()
-        # A client's transactions follow each other, also where nothing else is known of their times.
+        # A client's transactions are sequential, even if their recorded times overlap.
         ends = begins if inferred == "-process" else txns.complete_pos.tolist()
         acked = (txns.outcome == int(Outcome.OK)).tolist()
         for (key, value), txn in self.writer.items():
@@ -296,12 +315,13 @@ class RegisterHistory:
                     sources += [reader] * len(later_txns)
                     targets += later_txns
             else:
-                # That a later writer read the earlier version is a read dependency already.
+                # No ww edge is needed if the later writer read the earlier version, because that is already a
+                # wr edge.
                 builder.add_all_pairs(list(readers), sorted(set(later_txns)), RW | extra)
         builder.add(sources, targets, RW | extra)
 
     def _add_initial(self, builder: GraphBuilder) -> None:
-        """Order who read nil before all who wrote the key."""
+        """Order each transaction that read nil before all transactions that wrote the key."""
         by_key: dict[int, set[int]] = defaultdict(set)
         for (key, _), txn in self.writer.items():
             by_key[key].add(txn)

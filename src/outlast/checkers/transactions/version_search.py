@@ -1,16 +1,20 @@
-"""Is there an order of versions, for each register, in which transactions could have run?
+"""Decides by exhaustive search whether each register has a version order under which the transactions could
+have run.
 
-Reads tell which write they saw, not in which order writes of a register came. For a read of a's version by r, any
-other writer b of that register comes before a, or after a and then after r too. What one answer excludes forces the
-other, until nothing new follows (saturation); what is left open is tried, one way and the other.
+A read identifies the write that it saw, but not the order of a register's writes. If r reads a version that a
+wrote, then any other writer b of that register comes either before a, or after both a and r. Whenever one
+option would create a cycle, the other is forced. This is repeated until nothing new follows, which is called
+saturation. The search then branches on a remaining choice, and backtracks if necessary. Each saturation pass
+takes O(reads · transactions / 64) time, and the branching is exponential in the worst case.
 
-Serial: all dependencies together have no cycle. Snapshot: no cycle without two anti-dependencies in a row, for
-which each transaction has a second node, *arrived at by an anti-dependency*, that only other edges leave.
+Serializability requires that the dependencies have no cycle. Snapshot isolation allows only cycles with two
+consecutive anti-dependencies. To model that, each transaction has a second node, which anti-dependencies lead
+to and which only other edges leave.
 
-Sources: Papadimitriou, "The Serializability of Concurrent Database Updates" (JACM 1979), polygraphs; Biswas and
-Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019); Cerone and Gotsman, "Analysing
-Snapshot Isolation" (PODC 2016); Huang et al., "Efficient Black-box Checking of Snapshot Isolation in Databases"
-(PolySI, VLDB 2023).
+Sources: Papadimitriou, "The Serializability of Concurrent Database Updates" (JACM 1979), polygraphs; Biswas
+and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019); Cerone and Gotsman,
+"Analysing Snapshot Isolation" (PODC 2016); Huang et al., "Efficient Black-box Checking of Snapshot Isolation
+in Databases" (PolySI, VLDB 2023).
 """
 
 from __future__ import annotations
@@ -21,12 +25,12 @@ from dataclasses import dataclass, field
 from outlast.clock import now_ns
 
 INITIAL = -1
-"""Who wrote what a register holds before it is written."""
+"""Stands for the writer of a register's initial value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Read:
-    """reader saw on key what writer wrote, or INITIAL."""
+    """A read of ``key`` by the transaction ``reader``, which saw the version from ``writer``, or INITIAL."""
 
     reader: int
     key: int
@@ -35,7 +39,9 @@ class Read:
 
 @dataclass(frozen=True, slots=True)
 class Conflict:
-    """A read, and another writer of its key that can come neither before what was read nor after the read."""
+    """A read, and another writer of its key that can come neither before the version that was read nor after
+    the read.
+    """
 
     read: Read
     other: int
@@ -43,8 +49,14 @@ class Conflict:
 
 @dataclass(slots=True)
 class _Order:
-    """What is known to come before what, by node: after and before hold all nodes, as bits. seen: by read, what
-    was known of its nodes when it was last looked at."""
+    """A transitively closed partial order of nodes.
+
+    Attributes:
+        after: For each node, the bit mask of the nodes that come after it.
+        before: For each node, the bit mask of the nodes that come before it.
+        seen: For each read, the masks of its nodes when it was last processed, so that unchanged reads can be
+            skipped.
+    """
 
     after: list[int]
     before: list[int]
@@ -54,7 +66,7 @@ class _Order:
         return _Order(self.after.copy(), self.before.copy(), self.seen.copy())
 
     def add(self, first: int, then: int) -> bool:
-        """Order two nodes and all that follows from it; False when it makes a cycle."""
+        """Order ``first`` before ``then`` and update the closure. Return False if that would create a cycle."""
         after, before = self.after, self.before
         if after[first] >> then & 1:
             return True
@@ -70,11 +82,18 @@ class _Order:
 
 @dataclass(slots=True)
 class VersionSearch:
-    """One search. count: of transactions, numbered from 0. writers: by key, who wrote a last value of it.
-    reads: of committed transactions. after: by transaction, the bits of those that are known to come after it
-    (real time), all that follows from it included. snapshot: whether anti-dependencies in a row are fine.
-    chain: (earlier, later) writers whose order is known.
-    conflict: set when there is no order and no choice had to be tried.
+    """One search for a valid version order.
+
+    Attributes:
+        count: The number of transactions, which are numbered from 0.
+        writers: For each key, the transactions that wrote it.
+        reads: The reads of the committed transactions.
+        after: For each transaction, the transitively closed bit mask of those known to come after it, for
+            example in real time.
+        snapshot: Whether cycles with consecutive anti-dependencies are allowed, as in snapshot isolation.
+        chain: The (earlier, later) pairs of transactions whose order is known.
+        conflict: If there is no valid order, the conflict at which the search ended, if it identified one.
+        branches: The number of choices on which the search branched.
     """
 
     count: int
@@ -88,12 +107,9 @@ class VersionSearch:
     _masks: dict[int, int] = field(default_factory=dict)
 
     def run(self, deadline: int) -> bool | None:
-        """Return whether there is an order, None when the deadline (monotonic ns) passes first.
-
-        O(reads · count / 64) until nothing new follows, exponential in the choices left at worst.
-        """
+        """Return whether a valid order exists, or None if the deadline, in monotonic nanoseconds, passes first."""
         self._masks = {key: _mask(members) for key, members in self.writers.items()}
-        if self.snapshot:  # two writers of one register are in order, even where nobody reads them
+        if self.snapshot:  # Two writers of a register must be ordered even if neither is read.
             own = [Read(writer, key, writer) for key, members in self.writers.items() for writer in members]
             self.reads = [*self.reads, *own]
         order = self._begin()
@@ -105,7 +121,7 @@ class VersionSearch:
                 return None
             self.branches += 1
             read, other = choice
-            first = other < read.writer  # as they were invoked
+            first = other < read.writer  # Try the order of invocation first.
             waiting.append((order.copy(), read, other, not first))
             while not (self._put(order, read, other, before=first) and self._saturate(order)):
                 if not waiting:
@@ -116,7 +132,7 @@ class VersionSearch:
         return True
 
     def _begin(self) -> _Order | None:
-        """Return what is known at first: real time, and each read after what it saw; None for a cycle."""
+        """Return the initial order, from ``after``, ``chain`` and the reads, or None if it has a cycle."""
         nodes = 2 * self.count if self.snapshot else self.count
         order = _Order([0] * nodes, [0] * nodes, [(-1, -1, -1)] * len(self.reads))
         for first, later in enumerate(self.after):
@@ -142,13 +158,16 @@ class VersionSearch:
         return order
 
     def _follows(self, order: _Order, first: int, then: int) -> bool:
-        """Put a transaction after another that it read from or overwrote."""
+        """Order a transaction after one that it read from or overwrote. Return False if that creates a cycle."""
         if first == then or not order.add(first, then):
             return False
         return not self.snapshot or order.add(self.count + first, then)
 
     def _overwrites(self, order: _Order, reader: int, writer: int) -> bool:
-        """Put the writer of a later version after who read an earlier one."""
+        """Add an anti-dependency from a reader to the writer of a later version.
+
+        Return False if that creates a cycle.
+        """
         return order.add(reader, self.count + writer if self.snapshot else writer)
 
     def _put(self, order: _Order, read: Read, other: int, *, before: bool) -> bool:
@@ -163,7 +182,7 @@ class VersionSearch:
         return self._follows(order, read.writer, other)
 
     def _saturate(self, order: _Order) -> bool:
-        """Draw all conclusions; False, with the conflict, when they contradict each other."""
+        """Add all forced orderings. If they contradict each other, set ``conflict`` and return False."""
         changed = True
         while changed:
             changed = False
@@ -189,12 +208,12 @@ class VersionSearch:
         return order.after[read.writer], order.before[read.reader], order.before[read.writer]
 
     def _after_write(self, order: _Order, read: Read) -> int:
-        """Return the other writers that surely come after what was read."""
+        """Return the bit mask of the other writers that must come after the version that was read."""
         after = order.after[read.writer]
         return (after | after >> self.count if self.snapshot else after) & self._others(read)
 
     def _before_read(self, order: _Order, read: Read) -> int:
-        """Return the other writers that cannot come after the read."""
+        """Return the bit mask of the other writers that cannot come after the read."""
         before = order.before[read.reader]
         if self.snapshot:
             before = before >> self.count | order.before[read.writer]
@@ -205,7 +224,9 @@ class VersionSearch:
         return self._masks.get(read.key, 0) & everyone & ~(1 << read.writer)
 
     def _open_choice(self, order: _Order) -> tuple[Read, int] | None:
-        """Return a read and a writer that may still come before it or after it, None when all is decided."""
+        """Return a read and a writer whose order relative to the version read is undecided, or None if there
+        is none.
+        """
         for read in self.reads:
             if read.writer == INITIAL:
                 continue

@@ -1,8 +1,9 @@
-"""The order in which a list's elements were appended, recovered from reads.
+"""Recovers the order in which a list's elements were appended from the reads of that list.
 
-A list read tells its whole past, so the longest read of each key is its version order, and every other read
-should be a prefix of it. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021), section 3 (traceability,
-recoverability).
+A read of a list shows the list's entire history. The longest read of each key is therefore its version order,
+and every other read should be a prefix of it. The cost is O(m log m), plus the size of the reads.
+
+Source: Kingsbury and Alvaro, "Elle" (VLDB 2021), section 3 (traceability, recoverability).
 """
 
 from __future__ import annotations
@@ -16,19 +17,23 @@ from outlast.history.txn import Txns
 
 _CHUNK_ELEMENTS = 1 << 16
 NOBODY = -1
-"""Writer of an element that nobody appended; version of an append that nobody read."""
+"""The writer of an element that was never appended, and the version of an append that was never read."""
 INITIAL = -1
-"""Version of a read of the empty list."""
+"""The version of a read that returned the empty list."""
 ELSEWHERE = -2
-"""Version of a read whose last element is not in the version order."""
+"""The version of a read whose last element is not in the version order."""
 
 
 @dataclass(frozen=True, slots=True)
 class AppendIndex:
-    """Finds the append of (key, element): appends (a) sorted by code, their micro-operations beside.
+    """An index from (key, element) to the micro-operation that appended it.
 
-    duplicates: appends whose key and element an earlier append had already. ranks: all elements, ascending,
-    where they are too far apart to be codes themselves: then their places stand for them.
+    Attributes:
+        appends: The micro-operations of all appends, in the order of ``codes``.
+        codes: The sorted codes of the appends. A code is ``key * span + element - lowest``.
+        duplicates: The appends that repeat the key and element of an earlier append.
+        ranks: All elements in ascending order, if their range is too wide for the codes. Each element is then
+            replaced by its index in this array.
     """
 
     appends: I64
@@ -39,7 +44,7 @@ class AppendIndex:
     ranks: I64 | None = None
 
     def find(self, key: I64, element: I64) -> I64:
-        """Return the micro-operation that appended each (key, element), NOBODY where none did. O(q log a)."""
+        """Return the micro-operation that appended each (key, element), or NOBODY. Each lookup is a binary search."""
         if not len(self.codes):
             return np.full(len(key), NOBODY, dtype=np.int64)
         element = element.astype(np.int64, copy=False)
@@ -53,7 +58,7 @@ class AppendIndex:
 
 
 def index_appends(txns: Txns) -> AppendIndex:
-    """Return the index of all appends, failed ones too. O(a log a)."""
+    """Build the index of all appends, including failed ones. O(a log a) for a appends."""
     appends = np.flatnonzero(txns.is_write)
     if not len(appends):
         none = np.zeros(0, dtype=np.int64)
@@ -73,14 +78,19 @@ def index_appends(txns: Txns) -> AppendIndex:
 
 @dataclass(frozen=True, slots=True)
 class Versions:
-    """The versions of all keys, v in all, each key's in a row and without repetitions.
+    """The versions of all keys. Each key's versions are adjacent, in order, and without repeated elements.
 
-    key, element, writer (v): writer is the append's micro-operation or NOBODY. start (keys + 1): where each
-    key's begin. of_append (m): the version that a micro-operation appended, NOBODY for none.
-    of_read (m): the version that a read saw last: INITIAL, ELSEWHERE or a number.
-    reads: the micro-operations that are told reads of transactions that did not fail. is_prefix (of reads):
-    whether it is a prefix of its key's order. first_repeat (keys): how long a prefix must be to hold an
-    element twice. longest (keys): the read that gave the order, −1 where none did.
+    Attributes:
+        key: The key of each version.
+        element: The element that each version added.
+        writer: The micro-operation that appended each version, or NOBODY.
+        start: The index of each key's first version, followed by the total number of versions.
+        of_append: For each micro-operation, the version that it appended, or NOBODY.
+        of_read: For each micro-operation, the last version that it read, or INITIAL or ELSEWHERE.
+        reads: The micro-operations that are reads with a known result, in transactions that did not fail.
+        is_prefix: For each entry of ``reads``, whether it is a prefix of its key's longest read.
+        first_repeat: For each key, the length of the shortest prefix that contains an element twice.
+        longest: For each key, the read that the order was taken from, or −1.
     """
 
     key: I64
@@ -96,7 +106,7 @@ class Versions:
 
 
 def version_order(txns: Txns, txn_of_mop: I64, index: AppendIndex) -> Versions:
-    """Return the versions. O(elements + m log m), memory O(m) beside the reads."""
+    """Compute the version order of every key. O(elements + m log m) time, and O(m) memory besides the reads."""
     keys = txns.key_count
     failed = (txns.outcome == int(Outcome.FAIL))[txn_of_mop]
     reads = np.flatnonzero(~txns.is_write & txns.known & ~failed)
@@ -129,7 +139,7 @@ def version_order(txns: Txns, txn_of_mop: I64, index: AppendIndex) -> Versions:
     start = np.concatenate([[0], np.cumsum(np.bincount(raw_key[kept], minlength=keys))]).astype(np.int64)
 
     key, element, writer = raw_key[kept], raw_element[kept], raw_writer[kept]
-    del raw_key, raw_writer, offset  # this function is the peak of a check's memory
+    del raw_key, raw_writer, offset  # Free these, because a check's memory use peaks in this function.
     of_append = np.full(len(txns.key), NOBODY, dtype=np.int64)
     has_writer = np.flatnonzero(writer != NOBODY)
     of_append[writer[has_writer]] = has_writer
@@ -150,7 +160,7 @@ def version_order(txns: Txns, txn_of_mop: I64, index: AppendIndex) -> Versions:
 
 
 def _repeats(key: I64, element: I64) -> I64:
-    """Return the places whose (key, element) came before."""
+    """Return the positions whose (key, element) also occurs at an earlier position."""
     order = np.lexsort((np.arange(len(key)), element, key))
     same = (key[order[1:]] == key[order[:-1]]) & (element[order[1:]] == element[order[:-1]])
     repeats: I64 = order[1:][same]

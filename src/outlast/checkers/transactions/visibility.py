@@ -1,17 +1,23 @@
-"""Levels that say what a transaction must see: read-atomic, causal, pram.
+"""Checks the levels that are defined by what a transaction must see: read-atomic, causal and pram.
 
-Whoever reads a key of one transaction, and by what it sees has seen another that wrote the key too, puts the other
-first. What follows so, with who read whom and the known order of versions, must have no cycle; then any order of
-transactions that keeps it will do. They differ in what counts as seen:
+Suppose that a transaction reads a key from writer A, and has also seen a transaction B that wrote the same
+key. Then B must come before A. The edges inferred in this way, together with the read dependencies and the
+known version order, must not form a cycle. If they do not, any order of transactions that respects them is
+valid.
 
-    read-atomic  the transactions that it read from, and the earlier ones of its own process
-    causal       all that these have seen, and so on
-    pram         what one process saw, and all that each process had done before; by process, and each may see
-                 writes in an order of its own
+The levels differ in which transactions a reader has seen:
+
+- read-atomic: Those that it read from, and the earlier ones of its own process.
+- causal: The same, and transitively all that those have seen.
+- pram: Those that its process has read from, and the earlier ones of their processes and its own. Each
+  process is checked separately, and may see the writes in a different order.
+
+For each read, only the latest visible writer in each session is considered, so the cost is O(reads ·
+sessions). For pram, the check is repeated for each process.
 
 Sources: Biswas and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019); Møldrup and
-Pavlogiannis, "AWDIT: An Optimal Weak Database Isolation Tester" (PLDI 2025), for one look per session; Lipton and
-Sandberg, "PRAM" (1988), and Wei et al. (IEEE TPDS 2016) for its saturation.
+Pavlogiannis, "AWDIT: An Optimal Weak Database Isolation Tester" (PLDI 2025), for one lookup per session;
+Lipton and Sandberg, "PRAM" (1988), and Wei et al. (IEEE TPDS 2016) for its saturation.
 """
 
 from __future__ import annotations
@@ -35,14 +41,17 @@ from outlast.history.op import I32, I64, Outcome
 from outlast.history.txn import Txns
 
 _CELLS: Final = 1 << 22
-"""Pairs of a read and a session that are looked at together."""
+"""The number of (read, session) pairs to process in one batch."""
 _CLOCKS_MAX: Final = 1 << 29
-"""Transactions times sessions that clocks may have: 2 GiB."""
+"""The maximum size of the vector clocks, as transactions times sessions. This many entries take 2 GiB."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Reads:
-    """Reads (r): who, which key, and who wrote what was seen; the number of transactions stands for nobody yet."""
+    """Reads as arrays: the reading transaction, the key, and the transaction whose write was seen.
+
+    A ``writer`` equal to the number of transactions stands for the key's initial state.
+    """
 
     reader: I64
     key: I64
@@ -54,7 +63,7 @@ class _Reads:
 
 @dataclass(frozen=True, slots=True)
 class _Conclusion:
-    """Pairs (e): first comes before then, because of this read."""
+    """Inferred edges as arrays: ``first[i]`` must come before ``then[i]`` because of the read ``read[i]``."""
 
     first: I64
     then: I64
@@ -62,9 +71,13 @@ class _Conclusion:
 
 
 class _Sessions:
-    """Transactions (n) by session, and who wrote which key, by session.
+    """The transactions grouped by session, with an index of each key's writers in each session.
 
-    session, place (n): one that was not acknowledged is a session of its own, since nothing comes after it.
+    An unacknowledged transaction forms a session of its own, because nothing is ordered after it.
+
+    Attributes:
+        session: The session of each transaction, or −1 if it is not known to have taken effect.
+        place: The position of each transaction within its session.
     """
 
     def __init__(self, history: OpenOrder) -> None:
@@ -103,22 +116,25 @@ class _Sessions:
         self.codes = of_pair * self.span + self.place[self.writer]
 
     def latest(self, pair: I64, bound: I64) -> I64:
-        """Return the last writer of each pair of key and session up to a place in the session, NOBODY for none."""
+        """Return, for each (key, session) pair, its last writer at or before the position ``bound``, or NOBODY."""
         at = np.searchsorted(self.codes, pair * self.span + bound, side="right") - 1
         found = at >= self.first_of_pair[pair]
         return np.where(found, self.writer[np.maximum(at, 0)], NOBODY)
 
     def pairs_of(self, key: I64, session: I64) -> tuple[I64, I64]:
-        """Return (which of these, its pair) for those sessions that wrote the key."""
+        """Return the indices of the inputs whose session wrote their key, and the index of each one's (key,
+        session) pair.
+        """
         wanted = key * self.count + session
         at = np.minimum(np.searchsorted(self.pair, wanted), len(self.pair) - 1)
         which = np.flatnonzero(self.pair[at] == wanted) if len(self.pair) else np.zeros(0, dtype=np.int64)
         return which, at[which]
 
     def clocks(self, edges: tuple[I64, I64]) -> I32 | None:
-        """Return, by transaction and session, the last place that comes before it; None when edges have a cycle.
+        """Return vector clocks, or None if the edges have a cycle. O(edges · sessions).
 
-        Edges include the sessions' order. O(edges · sessions).
+        For each transaction and session, the clock holds the last position in that session that precedes the
+        transaction. The edges must include the session order.
         """
         nodes = len(self.session)
         before: list[list[int]] = [[] for _ in range(nodes)]
@@ -154,10 +170,12 @@ def _pairs(first: I64, then: I64, happened: np.ndarray[tuple[int], np.dtype[np.b
 def check_visibility(
     finding: Finding, order: OpenOrder, lists: AppendHistory | None, level: str, deadline: int
 ) -> Finding:
-    """Return the finding, or what a level of BY_SIGHT finds besides.
+    """Check a level in ``BY_SIGHT``, and return the finding unchanged if there is no violation.
 
-    finding: what showed so far, a pass. lists: the history, where it appends to lists. deadline: monotonic ns.
-    O(reads · sessions); for pram that by process.
+    Args:
+        finding: The result of the checks so far, which passed.
+        lists: The history if it is a list-append history, or else None.
+        deadline: The deadline in monotonic nanoseconds.
     """
     txns, nobody = order.txns, len(order.txns)
     sessions = _Sessions(order)
@@ -183,7 +201,8 @@ def check_visibility(
         anomaly = "no-causal-order"
         seen = (reads.writer < nobody) & (reads.writer != reads.reader)
         clocks = sessions.clocks(_joined([sessions.order, (reads.writer[seen], reads.reader[seen])]))
-        if clocks is not None:  # who saw each other in a circle are a circle of what is known already
+        # If it is None, the known edges already have a cycle, which is reported below.
+        if clocks is not None:
             drawn += _seen(sessions, reads, clocks)
     return _told(finding, level, anomaly, _circles(txns, reads, known, drawn, anomaly))
 
@@ -201,7 +220,7 @@ def _told(finding: Finding, level: str, anomaly: str, found: list[Evidence]) -> 
 
 
 def _begin(sessions: _Sessions, nobody: int) -> tuple[I64, I64]:
-    """Return that all came after nobody had written anything."""
+    """Return an edge from the initial state, the node ``nobody``, to every transaction that took effect."""
     return np.full(len(sessions.members), nobody), sessions.members
 
 
@@ -215,7 +234,7 @@ def _joined(edges: list[tuple[I64, I64]]) -> tuple[I64, I64]:
 
 
 def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
-    """Conclude from the transactions that a reader read anything from. O(Σ reads² by transaction)."""
+    """Infer edges from the other transactions that each reader read from. Quadratic in the reads per transaction."""
     order = np.argsort(reads.reader, kind="stable")
     reader = reads.reader[order]
     low, high = np.searchsorted(reader, reader), np.searchsorted(reader, reader, side="right")
@@ -233,13 +252,13 @@ def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
 
 
 def _own_session(sessions: _Sessions, reads: _Reads) -> _Conclusion:
-    """Conclude from what the reader's process had written before."""
+    """Infer edges from the earlier writes of each reader's own process."""
     which, pair = sessions.pairs_of(reads.key, sessions.session[reads.reader])
     return _conclude(reads, which, sessions.latest(pair, sessions.place[reads.reader[which]] - 1))
 
 
 def _seen(sessions: _Sessions, reads: _Reads, clocks: I32) -> Iterator[_Conclusion]:
-    """Conclude from all that came before the reader: of each session the last who wrote the key."""
+    """Infer edges from everything that precedes each reader, using the key's last writer in each session."""
     low = np.searchsorted(sessions.pair_key, reads.key)
     count = np.searchsorted(sessions.pair_key, reads.key, side="right") - low
     total = np.cumsum(count)
@@ -266,7 +285,7 @@ def _circles(
     drawn: list[_Conclusion],
     anomaly: str,
 ) -> list[Evidence]:
-    """Return a case for each circle of what is known and what was concluded."""
+    """Return one case for each cyclic component in the graph of the known and the inferred edges."""
     nobody = len(txns)
     first, then = _joined([*known, *((each.first, each.then) for each in drawn)])
     labels = components(nobody + 1, first.astype(np.int32), then.astype(np.int32))
@@ -312,7 +331,7 @@ def _explain(txns: Txns, reads: _Reads, read: int, other: int, anomaly: str) -> 
 def _pram(
     finding: Finding, order: OpenOrder, sessions: _Sessions, lists: AppendHistory | None, deadline: int
 ) -> Finding:
-    """Ask of each process whether all that was written can be put in an order that explains what it read."""
+    """Check, for each process separately, that some order of all writes explains its reads."""
     found: list[Evidence] = []
     nobody = len(order.txns)
     columns = np.array(order.reads, dtype=np.int64).reshape(-1, 3)
@@ -343,7 +362,7 @@ def _pram(
 
 
 def _view(txns: Txns, sessions: _Sessions, reads: _Reads, chain: tuple[I64, I64]) -> list[Evidence]:
-    """Return why there is no order of all writes that explains the reads of one process, if there is none."""
+    """Return the evidence that no order of all writes explains one process's reads, or [] if some order does."""
     nobody = len(txns)
     seen = (reads.writer < nobody) & (reads.writer != reads.reader)
     known = [sessions.order, (reads.writer[seen], reads.reader[seen]), chain, _begin(sessions, nobody)]
@@ -361,11 +380,15 @@ def _view(txns: Txns, sessions: _Sessions, reads: _Reads, chain: tuple[I64, I64]
 def _lists_of(
     order: OpenOrder, sessions: _Sessions, history: AppendHistory, process: int
 ) -> tuple[_Reads, tuple[I64, I64], tuple[int, ...]]:
-    """Return a process' reads of lists, the order of appends that they show, and two that contradict each other."""
+    """Return a process's list reads, the order of appends that they show, and any contradiction among them.
+
+    The contradiction is two transactions whose reads disagree, or an empty tuple.
+    """
     txns, nobody = order.txns, len(order.txns)
     failed = txns.outcome == int(Outcome.FAIL)
     rows: list[tuple[int, int, int]] = []
-    longest: dict[int, tuple[int, list[int]]] = {}  # by key: who read it, and whose appends it showed
+    # By key: the transaction with the longest read, and the writers of its elements.
+    longest: dict[int, tuple[int, list[int]]] = {}
     contradiction: tuple[int, ...] = ()
     edges: list[tuple[int, int]] = []
     reads = history.versions.reads
