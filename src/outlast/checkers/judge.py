@@ -21,7 +21,7 @@ DEFAULT_TIMEOUT_S: Final = 600.0
 _AFTER_FAILURE_S: Final = 3.0
 """The time limit for each remaining checker once another one has found a violation."""
 CONSISTENCIES: Final = tuple(reversed(LEVELS))
-"""The levels that ``--consistency`` accepts, strongest first."""
+"""The levels that ``--consistency`` accepts, roughly from strongest to weakest."""
 
 if TYPE_CHECKING:
     MODELS: tuple[str, ...]

@@ -35,8 +35,9 @@ OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
 _SHORTEST_TIMEOUT_SHARE: Final = 0.25
-"""The shortest interruption that can cause a failover, as an approximate fraction of the downtime that the
-cluster manager's timeouts allow.
+"""The approximate length of the shortest interruption that can cause a failover.
+
+It is a fraction of the downtime that the cluster manager's timeouts allow.
 """
 _NOT_WEIGHED: Final = "no measured delay accounts for it"
 

@@ -173,9 +173,7 @@ def _while_answered(ops: Ops) -> Mask:
 
 
 def _while_hung(ops: Ops) -> Mask:
-    """Return the mask of operations that were due while an operation that took longer than ``HUNG_NS`` was in
-    flight.
-    """
+    """Return the mask of operations that were due while one that took longer than ``HUNG_NS`` was in flight."""
     hung = ops.complete_ns - HUNG_NS > ops.invoke_ns
     hung &= ~ops.error_is(UNSENT)
     begun = np.searchsorted(np.sort(ops.invoke_ns[hung]), ops.invoke_ns)

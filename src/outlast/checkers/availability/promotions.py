@@ -110,8 +110,7 @@ class UnplannedPromotions:
 
 @dataclass(frozen=True, slots=True)
 class LeaderChanges:
-    """Checks that the primary or leader changed at least ``limit`` times, to prove that an expected failover
-    happened.
+    """Checks that an expected failover happened: the primary or leader changed at least ``limit`` times.
 
     Attributes:
         limit: The minimum number of changes. A minimum of 0 would always be met, so 0 means that no change is

@@ -124,8 +124,9 @@ def _not_back(history: History, node: str) -> Evidence:
 def back_in_service(
     observations: Sequence[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
 ) -> int | None:
-    """Return when a node was first both following and attached to its load balancer, or None if not before
-    ``until_ns``.
+    """Return when a node was first both following and attached to its load balancer.
+
+    The result is None if that did not happen before ``until_ns``.
     """
     follows_ns = follows_again(observations, node, since_ns, until_ns)
     return None if follows_ns is None else _attached_again(observations, node, follows_ns, until_ns)

@@ -333,8 +333,9 @@ def _connection_lines(history: History, symptom: Symptom) -> Iterator[Said]:
 
 
 def _failover_progress(symptom: Symptom, history: History, logged_ns: Mapping[str, int | None]) -> Cause:
-    """Return a cause that names the step at which a failover stopped, or that took longest, for when no rule
-    matches.
+    """Return a cause that names the step at which a failover stopped, or that took longest.
+
+    This is the fallback if no rule matches.
 
     Args:
         symptom: The period without writes, or without a new primary.

@@ -85,9 +85,7 @@ def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
 
 
 def _short(stays: Stays, due: I64, missing: Mask) -> I64:
-    """Return the missing elements that were due to be dequeued, but for which too few crashed dequeues began
-    in time.
-    """
+    """Return the missing elements that too few crashed dequeues began in time to remove."""
     key = stays.ops.key[stays.into]
     late = np.flatnonzero(missing & (due < stays.ops.last[key]))
     late = late[np.lexsort((due[late], key[late]))]

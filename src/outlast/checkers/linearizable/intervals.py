@@ -238,8 +238,7 @@ def twice(cells: I64, among: Mask) -> Mask:
 def unheard_of(
     ops: Intervals, seen: tuple[I64, I64], cells: I64, makers: Mask, verbs: tuple[str, str]
 ) -> Violation | None:
-    """Return a violation if an operation saw a value that no operation had begun to write, or else None. O(n
-    log n).
+    """Return a violation if an operation saw a value before any write of it began. O(n log n).
 
     Args:
         seen: The cells that were seen, and the rows of the operations that saw them.

@@ -43,8 +43,9 @@ OPEN: Final = 1 << 62
 """A position after the last event, used as the completion of an operation that never completes."""
 
 BYTES_PER_CONFIGURATION: Final = 130
-"""The memory that one cached configuration takes in a set of integers, measured with CPython 3.11 on random
-histories.
+"""The memory that one cached configuration takes in a set of integers.
+
+It was measured with CPython 3.11 on random histories.
 """
 
 _EAGER_STEPS: Final = 5_000
@@ -151,9 +152,7 @@ class Search:
     stack: list[SearchFrame] = field(default_factory=list)
     seen: set[int] = field(default_factory=set)
     seen_using: dict[int, list[int]] = field(default_factory=dict)
-    """For each configuration that was reached using crashed operations, the ``used`` counts that it was
-    entered with.
-    """
+    """The ``used`` counts of each visit to a configuration that was reached using crashed operations."""
     later: list[SearchFrame] = field(default_factory=list)
     """The configurations whose crashed operations will be tried in the next level."""
     level: list[SearchFrame] = field(default_factory=list)
@@ -182,10 +181,10 @@ class Search:
         return self.stack[-1].low if self.stack else 0
 
     def run(self, budget: int) -> bool | None:
-        """Explore up to ``budget`` more configurations. Return whether the object is linearizable, or None if
-        undecided.
+        """Explore up to ``budget`` more configurations.
 
-        One step takes about 2 µs, plus time proportional to the number of concurrent operations.
+        Return whether the object is linearizable, or None if that is still undecided. One step takes about 2
+        µs, plus time proportional to the number of concurrent operations.
         """
         limit = self.steps + budget
         if self.crashed and not self.by_level and self.steps > 2 * len(self.calls) + _EAGER_STEPS:
@@ -246,12 +245,12 @@ class Search:
                 return True
 
     def _start_levels(self) -> None:
-        """Restart the search by levels: explore all configurations that use k crashed operations before any
-        with k + 1.
+        """Restart the search, and proceed level by level.
 
-        Trying crashed operations as soon as the search is stuck is fast if they explain the reads. If they do
-        not, the search enumerates every way of using them. When it goes by levels, nearly all of those ways
-        are dominated by a configuration from a lower level.
+        All configurations that use k crashed operations are explored before any that uses k + 1. Trying
+        crashed operations as soon as the search is stuck is fast if they explain the reads. If they do not,
+        the search enumerates every way of using them. When it goes by levels, nearly all of those ways are
+        dominated by a configuration from a lower level.
         """
         for known in (self.stack, self.seen, self.seen_using, self.later, self.level):
             known.clear()

@@ -112,8 +112,7 @@ class _Registers:
         return unheard_of(self.ops, (cells[others], places[others]), self.cell, self.writes, ("saw", "wrote"))
 
     def needed(self) -> tuple[Mask, Mask]:
-        """Return the mask of the operations that must have taken effect, and the mask of those for which this
-        is decided.
+        """Return two masks: the operations that must have taken effect, and those for which this is decided.
 
         A crashed write must have taken effect if an operation that took effect saw its value.
         """

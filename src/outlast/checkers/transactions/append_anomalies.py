@@ -345,7 +345,7 @@ def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I6
 
 
 def _contradiction(txns: Txns, txn: int) -> tuple[int, str] | None:
-    """Return the first read that contradicts its transaction's earlier operations and its expected value, or None."""
+    """Return (read, expected value) for the first read that contradicts its own transaction, or None."""
     # By key: whether the entire list is known, and its known suffix.
     state: dict[int, tuple[bool, list[int]]] = {}
     for mop in range(int(txns.mop_start[txn]), int(txns.mop_start[txn + 1])):

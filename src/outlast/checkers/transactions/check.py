@@ -91,8 +91,7 @@ class ListAppend:
         return "list_append"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Check a history. The verdict is ``unknown`` if the deadline, in monotonic nanoseconds, cuts a
-        search short.
+        """Check a history. The verdict is ``unknown`` if the deadline cuts a search short.
 
         The cost is linear in the micro-operations and list elements, plus sorting. Source: Kingsbury and
         Alvaro, "Elle" (VLDB 2021).

@@ -90,7 +90,7 @@ PROSCRIBED: Final[dict[str, frozenset[str]]] = {
     "strong-session-serializable": _SESSION_SERIALIZABLE,
     "strict-serializable": _STRICT,
 }
-"""The anomalies that each level forbids. Weaker levels come before stronger ones."""
+"""The anomalies that each level forbids. The levels are ordered roughly from weakest to strongest."""
 
 LEVELS: Final = tuple(PROSCRIBED)
 
@@ -146,7 +146,7 @@ def implied_by(cycle: str) -> frozenset[str]:
 
 
 def ruled_out(anomalies: Iterable[str]) -> tuple[str, ...]:
-    """Return the levels that these anomalies violate, weakest first."""
+    """Return the levels that these anomalies violate, in the order of ``LEVELS``."""
     names = frozenset(anomalies)
     return tuple(level for level in LEVELS if names & PROSCRIBED[level])
 

@@ -74,11 +74,11 @@ class AppendHistory:
         return int(np.count_nonzero(unread & (txns.outcome[self.txn_of_mop] != int(Outcome.FAIL))))
 
     def updates(self) -> tuple[I64, I64]:
-        """Return (reads, appends) with one pair for each acknowledged transaction and key that it read and
-        then appended to.
+        """Return the read-then-append pairs of the acknowledged transactions, as (reads, appends).
 
-        The pair is the transaction's first append to the key and its shortest read before that. If the
-        shortest read saw the newest version, so did the others. O(m log m).
+        There is one pair for each transaction and key. It is the transaction's first append to the key and
+        its shortest read before that. If the shortest read saw the newest version, so did the others. O(m log
+        m).
         """
         txns, txn_of_mop = self.txns, self.txn_of_mop
         order = self.again[txns.known[self.again] & (txns.outcome[txn_of_mop[self.again]] == int(Outcome.OK))]

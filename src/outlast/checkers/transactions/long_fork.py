@@ -123,10 +123,10 @@ def _forks(group: list[_Read]) -> list[tuple[_Read, _Read]]:
 
 
 def _forks_across(groups: dict[frozenset[int], list[_Read]]) -> list[tuple[_Read, _Read]]:
-    """Find long forks between reads of different sets of keys. Return one pair of reads for each pair of
-    forked keys.
+    """Find long forks between reads of different sets of keys.
 
-    The cost is the sum, over all distinct reads, of (keys seen · keys not seen).
+    The result has one pair of reads for each pair of forked keys. The cost is the sum, over all distinct
+    reads, of (keys seen · keys not seen).
     """
     if len(groups) < 2:
         return []

@@ -1,5 +1,4 @@
-"""Decides by exhaustive search whether each register has a version order under which the transactions could
-have run.
+"""Searches exhaustively for a version order under which the transactions could have run.
 
 A read identifies the write that it saw, but not the order of a register's writes. If r reads a version that a
 wrote, then any other writer b of that register comes either before a, or after both a and r. Whenever one
@@ -39,9 +38,7 @@ class Read:
 
 @dataclass(frozen=True, slots=True)
 class Conflict:
-    """A read, and another writer of its key that can come neither before the version that was read nor after
-    the read.
-    """
+    """A read, and another writer of its key that fits neither before the version read nor after the read."""
 
     read: Read
     other: int
@@ -224,9 +221,7 @@ class VersionSearch:
         return self._masks.get(read.key, 0) & everyone & ~(1 << read.writer)
 
     def _open_choice(self, order: _Order) -> tuple[Read, int] | None:
-        """Return a read and a writer whose order relative to the version read is undecided, or None if there
-        is none.
-        """
+        """Return a read and a writer that is not yet ordered relative to the version read, or None."""
         for read in self.reads:
             if read.writer == INITIAL:
                 continue

@@ -122,8 +122,9 @@ class _Sessions:
         return np.where(found, self.writer[np.maximum(at, 0)], NOBODY)
 
     def pairs_of(self, key: I64, session: I64) -> tuple[I64, I64]:
-        """Return the indices of the inputs whose session wrote their key, and the index of each one's (key,
-        session) pair.
+        """Look up (key, session) pairs, and keep those in which the session wrote the key.
+
+        The result is their indices in the input, and their indices in ``self.pair``.
         """
         wanted = key * self.count + session
         at = np.minimum(np.searchsorted(self.pair, wanted), len(self.pair) - 1)
@@ -201,7 +202,7 @@ def check_visibility(
         anomaly = "no-causal-order"
         seen = (reads.writer < nobody) & (reads.writer != reads.reader)
         clocks = sessions.clocks(_joined([sessions.order, (reads.writer[seen], reads.reader[seen])]))
-        # If it is None, the known edges already have a cycle, which is reported below.
+        # Without clocks, the known edges already have a cycle, which is reported below.
         if clocks is not None:
             drawn += _seen(sessions, reads, clocks)
     return _told(finding, level, anomaly, _circles(txns, reads, known, drawn, anomaly))
