@@ -1,4 +1,4 @@
-"""What this machine and user can give to hosts; each is tried or looked up, not guessed."""
+"""Detects which optional host features work on this machine for the current user."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from outlast.hosts.base import Ability
 
 
 def lacks(ability: Ability) -> str | None:
-    """Return why hosts can't have something here, None when they can."""
+    """Return the reason why hosts cannot have this ability on this machine, or None if they can."""
     match ability:
         case Ability.DISK:
             return disks.unavailable()

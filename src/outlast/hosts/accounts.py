@@ -1,7 +1,8 @@
-"""A lab's own passwd and group files, in which the uid that servers run as is named ``postgres``.
+"""Per-lab passwd and group files, in which the uid that servers run as is named ``postgres``.
 
-initdb refuses a uid without a name, and pg_autoctl connects as the operating system's user. The machine may have no
-such uid, or may have given it to one of its users. Its other accounts stay as they are.
+initdb refuses to run under a uid that has no name, and pg_autoctl connects as the operating system user. On
+the machine itself, that uid may not exist or may belong to a different user. All other accounts are copied
+unchanged.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _SERVER_ENTRIES: Final = {
 
 
 def with_entry(content: bytes, entry: bytes) -> bytes:
-    """Return a passwd or group file in which entry replaces every line with the same name or id."""
+    """Return the content of a passwd or group file, with ``entry`` replacing any line of the same name or id."""
     name, _password, number = entry.split(b":")[:3]
     others = [
         line
@@ -30,12 +31,12 @@ def with_entry(content: bytes, entry: bytes) -> bytes:
 
 
 def copies(lab_folder: Path) -> dict[Path, Path]:
-    """Return the lab's copy of each account file, by the path that it is mounted on."""
+    """Return a mapping from each system account file to the lab's copy, which is mounted over it."""
     return {path: lab_folder / f"etc-{path.name}" for path in _SERVER_ENTRIES if path.exists()}
 
 
 def write_copies(lab_folder: Path) -> None:
-    """Write the lab's copies of this machine's account files, unless it has them already."""
+    """Write the lab's copies of this machine's account files, unless they already exist."""
     for path, copy in copies(lab_folder).items():
         if not copy.exists():
             copy.write_bytes(with_entry(path.read_bytes(), _SERVER_ENTRIES[path]))
@@ -43,6 +44,9 @@ def write_copies(lab_folder: Path) -> None:
 
 
 def edit_in_place() -> None:
-    """Name the servers' user in the account files themselves. Only for a container that has its own /etc."""
+    """Add the server user directly to /etc/passwd and /etc/group.
+
+    Call this only inside a container that has its own /etc.
+    """
     for path, entry in _SERVER_ENTRIES.items():
         path.write_bytes(with_entry(path.read_bytes() if path.exists() else b"", entry))

@@ -1,4 +1,8 @@
-"""What a lab and a host are, whatever runs them."""
+"""The interfaces of labs and hosts, which every runtime implements.
+
+Throughout this package, a "host" is one of a lab's simulated computers, and "the machine" is the real
+computer on which Outlast and the lab run.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,11 @@ from outlast.net.base import Net
 
 @dataclass(frozen=True, slots=True)
 class Completed:
-    """How a program ended. code: its exit status, −n when signal n killed it."""
+    """The result of a program that has exited.
+
+    Attributes:
+        code: The exit status, or -n if signal n killed the program.
+    """
 
     code: int
     stdout: str
@@ -24,9 +32,11 @@ class Completed:
 
 @dataclass(frozen=True, slots=True)
 class ProcessInfo:
-    """One process as its host sees it.
+    """A process, as seen from inside its host.
 
-    state: the letter of proc_pid_stat(5), Z for a zombie. title: what a PostgreSQL process says it is doing, else "".
+    Attributes:
+        state: The state letter from proc_pid_stat(5), such as Z for a zombie.
+        title: The process title in which PostgreSQL shows its current activity. Empty for other processes.
     """
 
     pid: int
@@ -38,7 +48,7 @@ class ProcessInfo:
 
 @dataclass(frozen=True, slots=True)
 class PublishedPort:
-    """A port of the lab that the machine can reach: 127.0.0.1:port leads to address:target_port."""
+    """A forwarded port, from ``127.0.0.1:port`` on the machine to ``address:target_port`` in the lab."""
 
     name: str
     port: int
@@ -73,17 +83,17 @@ class Process(Protocol):
 
     @property
     def pid(self) -> int:
-        """Its id in the host's pid namespace."""
+        """The process id in the host's pid namespace."""
         ...
 
     async def wait(self, timeout_s: float) -> int:
-        """Return its exit status. Raises TimeoutError when it has not ended by then."""
+        """Wait for the program and return its exit status. Raises TimeoutError if it does not exit in time."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class DiskPace:
-    """The most that a disk does. iops: operations a second; bps: bytes a second; 0: no limit."""
+    """I/O limits for a disk, in operations per second (iops) and bytes per second (bps). 0 means no limit."""
 
     read_iops: int = 0
     write_iops: int = 0
@@ -101,116 +111,116 @@ class Ability(StrEnum):
 
 
 class Disk(Protocol):
-    """A disk of a host's own, which can lose its power apart from the machine's."""
+    """A host's dedicated disk, on which Outlast can simulate power loss, errors and slow I/O."""
 
     async def stop(self) -> None:
-        """Cut its power: from now on nothing reaches it, and what was not synced is lost."""
+        """Simulate a power loss. No further write reaches the disk, and data that was not synced is lost."""
         ...
 
     async def drop_unwritten(self) -> None:
-        """Lose what was on its way to it when it stopped, so that no process waits for that any more."""
+        """Discard the writes that were in flight at ``stop``, which unblocks the processes waiting on them."""
         ...
 
     async def fail(self) -> None:
-        """Have it report an error: it can be read from now on, and not written. Raises HostError."""
+        """Simulate a disk error, which makes the file system read-only. Raises HostError."""
         ...
 
     @property
     def is_stopped(self) -> bool:
-        """Whether nothing can be written to it."""
+        """Whether the disk rejects writes, as it does after ``stop`` or ``fail``."""
         ...
 
     async def start(self) -> None:
-        """Give it power again, while its host is off: its journal is replayed. Raises HostError."""
+        """Restore power to the disk, which replays its journal. The host must be off. Raises HostError."""
         ...
 
     async def sync(self) -> None:
-        """Have everything written so far reach it."""
+        """Flush all pending writes to the disk."""
         ...
 
     @property
     def pace(self) -> DiskPace | None:
-        """What it is held to, None when it may do what it can."""
+        """The current I/O limits, or None if the disk is not throttled."""
         ...
 
     @property
     def pace_means(self) -> str:
-        """By what it is held to a pace, in words."""
+        """A description of the mechanism that enforces the I/O limits."""
         ...
 
     async def set_pace(self, pace: DiskPace | None) -> None:
-        """Hold it to a pace, also when it is mounted anew; None: no more. Raises HostError."""
+        """Set the I/O limits, or remove them if ``pace`` is None. They survive a remount. Raises HostError."""
         ...
 
     def volume(self, name: str) -> Disk:
-        """Return a further disk of its lab: one of the volumes that the lab was planned with."""
+        """Return the disk of a named volume in the same lab. See ``LabPlan.volumes``."""
         ...
 
 
 class Memory(Protocol):
-    """The memory of some programs of a host, which can be given a limit; the kernel kills where it is passed."""
+    """A memory limit for selected programs on a host. The kernel's OOM killer enforces it."""
 
     async def limit(self, pids: Sequence[int], limit_bytes: int) -> None:
-        """Let programs, and whatever they start, take so many bytes more together. Raises HostError.
+        """Limit the additional memory that these processes and their future children may allocate in total.
 
-        Called again it takes in more of them.
+        A later call adds more processes to the same group, and sets its limit again. Raises HostError.
         """
         ...
 
     @property
     def kills(self) -> int | None:
-        """How many of them the kernel has killed for want of memory; None when nothing is limited."""
+        """The number of limited processes that the OOM killer has killed, or None if no limit is set."""
         ...
 
     @property
     def means(self) -> str:
-        """By what a limit is held, in words."""
+        """A description of the mechanism that enforces the limit."""
         ...
 
     async def free(self) -> None:
-        """Lift the limit; safe to call again. Raises HostError."""
+        """Remove the limit. Safe to repeat. Raises HostError."""
         ...
 
 
 class Clock(Protocol):
-    """A wall clock of a host's own. Not all programs follow it: see ``hosts/agent/clocks.py``."""
+    """A host's own wall clock. Not all programs follow it: see ``hosts/agent/clocks.py``."""
 
     @property
     def offset_s(self) -> float:
-        """How many seconds it is ahead of the machine's, below 0 when it is behind."""
+        """The number of seconds by which this clock is ahead of the machine's. Negative if it is behind."""
         ...
 
     def set(self, offset_s: float, pace: float = 1.0) -> None:
-        """Move it at once; from then on it gains pace - 1 seconds each second."""
+        """Step the clock to an offset from the machine's, then let it drift by ``pace - 1`` seconds per second."""
         ...
 
 
 class Host(Protocol):
-    """One machine of a lab: its own processes, network, files below ``folder``, and power switch."""
+    """A simulated computer in a lab, with its own processes, network, files (under ``folder``) and power state."""
 
     @property
     def name(self) -> str:
-        """Its name, unique in the lab."""
+        """The host's name, which is unique in the lab."""
         ...
 
     @property
     def address(self) -> str:
-        """Its IP address in the lab."""
+        """The host's IP address in the lab."""
         ...
 
     @property
     def folder(self) -> Path:
-        """Its directory, which has the same path inside and outside the host."""
+        """The host's directory, which has the same path inside and outside the host."""
         ...
 
     @property
     def image(self) -> str | None:
-        """The container image that its programs come from, None when they are this machine's."""
+        """The container image that provides the host's programs, or None if it uses the machine's programs."""
         ...
 
     @property
     def disk(self) -> Disk | None:
-        """The disk that holds ``folder``, None when that is the machine's."""
+        """The dedicated disk that holds ``folder``, or None if the directory is on the machine's disk."""
         ...
 
     @property
@@ -220,11 +230,11 @@ class Host(Protocol):
 
     @property
     def clock(self) -> Clock | None:
-        """The wall clock that its programs follow, None when that is the machine's."""
+        """The host's own wall clock, or None if its programs use the machine's clock."""
         ...
 
     async def spawn(self, program: Program) -> Process:
-        """Start a program and return at once. Raises HostError when it can't be started."""
+        """Start a program without waiting for it to exit. Raises HostError if it cannot be started."""
         ...
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
@@ -251,7 +261,7 @@ class Host(Protocol):
         ...
 
     async def power_on(self) -> None:
-        """Start the host again, with its files and address; no program runs."""
+        """Power the host on with the same files and address as before. This starts no programs."""
         ...
 
     async def plug(self, plugged: bool) -> None:
@@ -264,11 +274,11 @@ class Host(Protocol):
         ...
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:
-        """Write a file below the host's directory and return its path. Raises HostError for a path outside."""
+        """Write a file under the host's directory and return its path. Raises HostError for a path outside it."""
         ...
 
     async def get(self, path: str) -> bytes:
-        """Read a file below the host's directory. Raises HostError when there is none."""
+        """Read a file under the host's directory. Raises HostError if it cannot be read."""
         ...
 
 
@@ -287,7 +297,7 @@ class Lab(Protocol):
 
     @property
     def folder(self) -> Path:
-        """Its state directory."""
+        """The lab's state directory."""
         ...
 
     @property
@@ -306,7 +316,7 @@ class Lab(Protocol):
         ...
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts lack an ability, or None if they have it."""
+        """Return the reason why the lab's hosts lack an ability, or None if they have it."""
         ...
 
     async def add_host(self, name: str, address: str, *, power: bool = True) -> Host:
@@ -322,18 +332,18 @@ class Lab(Protocol):
         ...
 
     async def preload(self, modules: Sequence[str]) -> None:
-        """Import Python modules once, for all hosts that are switched on later."""
+        """Import Python modules once, so that hosts that are powered on later do not have to import them."""
         ...
 
     async def publish(self, name: str, address: str, target_port: int, port: int | None) -> PublishedPort:
-        """Make address:target_port reachable at 127.0.0.1, at port or at a free one.
+        """Forward a port on 127.0.0.1 to ``address:target_port`` in the lab.
 
-        Raises UnavailableError when port is in use.
+        If ``port`` is None, any free port is used. Raises UnavailableError if ``port`` is in use.
         """
         ...
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
-        """Return a non-blocking TCP connection to an address of the lab. Raises OSError."""
+        """Open a non-blocking TCP connection to an address in the lab. Raises OSError."""
         ...
 
     async def destroy(self) -> None:

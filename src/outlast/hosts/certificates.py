@@ -1,12 +1,11 @@
-"""A lab's certificate authority, and the certificates that each of its hosts gets when it is made.
+"""A lab's certificate authority (CA), and the certificates that it issues to each new host.
 
-Below the folder of the lab, and of each host:
+The lab's directory and each host's directory contain these files:
+    tls/ca.crt        the trusted CA certificate
+    tls/host.pem      the key and certificate that programs use, both as servers and as clients
+    tls/postgres.pem  the PostgreSQL server's key and certificate, which faults can replace (hosts only)
 
-    tls/ca.crt        whom it trusts
-    tls/host.pem      key and certificate of its programs, as servers and as clients
-    tls/postgres.pem  those of its PostgreSQL server, which faults replace
-
-The authority's key is in the lab's folder alone. A lab without TLS has none of these files.
+The CA's private key is stored only in the lab's directory. A lab without TLS has none of these files.
 """
 
 from __future__ import annotations
@@ -29,16 +28,20 @@ _ALIASES: Final = "tls/aliases"
 
 
 def has_tls(folder: Path) -> bool:
-    """Whether the lab or host of a folder speaks TLS."""
+    """Return whether the lab or host that owns this directory uses TLS."""
     return (folder / TRUSTED).exists()
 
 
 class Authority:
-    """Issues certificates. aliases: addresses by which any server may be reached, such as that of a TCP proxy."""
+    """A certificate authority for one lab.
+
+    Attributes:
+        aliases: Extra addresses to put in every host's certificate, such as the address of a TCP proxy.
+    """
 
     def __init__(self, aliases: Iterable[str], pem: bytes | None = None) -> None:
-        """pem: its key and certificate; new ones by default."""
-        import trustme  # here: optional, and only labs with TLS wait for it
+        """Load the CA's key and certificate from ``pem``, or generate new ones if it is None."""
+        import trustme  # imported late: it is optional, and only labs with TLS should pay for the import
 
         self._ca = trustme.CA() if pem is None else trustme.CA.from_pem(pem, pem)
         self.aliases = tuple(aliases)
@@ -46,11 +49,11 @@ class Authority:
 
     @classmethod
     def load(cls, lab: Path) -> Authority:
-        """Return the authority of a lab's folder. Raises OSError."""
+        """Load the CA from a lab's directory. Raises OSError."""
         return cls((lab / _ALIASES).read_text().split(), (lab / AUTHORITY_PEM).read_bytes())
 
     def save(self, lab: Path) -> None:
-        """Make it the authority of a lab that has no hosts yet. Raises OSError."""
+        """Install this CA in the directory of a lab that has no hosts yet. Raises OSError."""
         (lab / TRUSTED).parent.mkdir(mode=0o700)
         for path, content in {
             AUTHORITY_PEM: self._ca.private_key_pem.bytes() + self.certificate,
@@ -62,15 +65,23 @@ class Authority:
             (lab / path).write_bytes(content)
 
     def issue(self, *names: str, expires: datetime | None = None, user: str | None = None) -> bytes:
-        """Return a new ECDSA key and its certificate for some names and addresses, as PEM. user: its common name."""
+        """Return a new ECDSA key and its certificate, in PEM format.
+
+        Args:
+            names: The host names and IP addresses for which the certificate is valid.
+            user: The certificate's common name.
+        """
         issued = self._ca.issue_cert(*names, common_name=user, not_after=expires)
         return issued.private_key_pem.bytes() + self._with_addresses_as_names(
             issued.cert_chain_pems[0].bytes()
         )
 
     def _with_addresses_as_names(self, pem: bytes) -> bytes:
-        """Return a certificate that lists its addresses as DNS names too: libpq before 15 matches only those."""
-        from cryptography import x509  # here: optional, like trustme
+        """Reissue a certificate with its IP addresses also listed as DNS names.
+
+        Before version 15, libpq matches only DNS names.
+        """
+        from cryptography import x509  # imported late: it is optional, like trustme
         from cryptography.hazmat.primitives import hashes, serialization
         from cryptography.hazmat.primitives.asymmetric import ec
 
@@ -90,12 +101,12 @@ class Authority:
         return new.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
     def issue_for(self, host: Host, expires: datetime | None = None) -> bytes:
-        """Return the same for every address by which a host is reached."""
+        """Return a new key and a certificate that is valid for every address at which the host is reachable."""
         return self.issue(host.address, "127.0.0.1", "localhost", *self.aliases, expires=expires)
 
 
 async def enroll(lab: Path, host: Host) -> None:
-    """Give a new host its files, if its lab has TLS."""
+    """Write a new host's keys and certificates, if its lab uses TLS."""
     if has_tls(lab):
         pem = Authority.load(lab).issue_for(host)
         for path, content in {
@@ -107,18 +118,21 @@ async def enroll(lab: Path, host: Host) -> None:
 
 
 def libpq_parameters(folder: Path) -> dict[str, str]:
-    """Return the parameters with which libpq verifies servers from a lab's or host's folder; {} without TLS."""
+    """Return the libpq parameters that verify servers against the CA in this directory, or {} without TLS."""
     return {"sslmode": "verify-full", "sslrootcert": str(folder / TRUSTED)} if has_tls(folder) else {}
 
 
 def libpq_environment(folder: Path) -> dict[str, str]:
-    """Return the same as environment variables, and the certificate that replication asks of a client."""
+    """Return ``libpq_parameters`` as environment variables, plus the client certificate that replication needs."""
     variables = {f"PG{name.upper()}": value for name, value in libpq_parameters(folder).items()}
     return variables and variables | dict.fromkeys(("PGSSLCERT", "PGSSLKEY"), str(folder / HOST_PEM))
 
 
 def context(folder: Path, *, server: bool = False) -> ssl.SSLContext | None:
-    """Return mutual TLS for a program of a lab or host; None without TLS. Cached until the files change."""
+    """Return a mutual TLS context for a program in a lab or host, or None if the lab does not use TLS.
+
+    The context is cached until the CA certificate file changes.
+    """
     return _context(folder, server, (folder / TRUSTED).stat().st_mtime_ns) if has_tls(folder) else None
 
 

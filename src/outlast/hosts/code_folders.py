@@ -1,4 +1,7 @@
-"""Where the Python code that runs in a lab is. A lab hides /tmp, and a container sees only what is mounted."""
+"""Finds the directories of code that must be visible inside a lab.
+
+A lab hides the machine's /tmp, and a container sees only the directories that are mounted into it.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +15,14 @@ from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.registry import installed_plugins
 
 _PROGRAM_PATHS: ContextVar[tuple[str, ...]] = ContextVar("program_paths", default=())
-"""What a user's program may need to see in new labs. Any text that is not a path is ignored."""
+"""Paths that the user's program may need inside new labs. Entries that are not existing paths are ignored."""
 
 
 def _program_folders() -> list[Path]:
-    """Return the directories that a container needs for the user's program. A bin directory stands for its prefix."""
+    """Return the directories to mount into a container for the user's program.
+
+    For a bin, sbin or shims directory, its parent (the installation prefix) is returned instead.
+    """
     found = [Path(path).resolve() for path in _PROGRAM_PATHS.get() if os.access(path, os.F_OK)]
     folders = (path if path.is_dir() else path.parent for path in found)
     prefixes = {path.parent if path.name in ("bin", "sbin", "shims") else path for path in folders}
@@ -28,7 +34,7 @@ def _program_folders() -> list[Path]:
 
 
 def _hidden_folders() -> tuple[str, ...]:
-    """Return the top directories, such as /tmp/shop, of the program's paths that a lab would hide."""
+    """Return the directories of the user's program, such as /tmp/shop, that a lab would otherwise hide."""
     places = [
         place
         for path in _PROGRAM_PATHS.get()

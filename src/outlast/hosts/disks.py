@@ -1,11 +1,12 @@
-"""Disks that can lose power: a file as a loop device with ext4, mounted where its host's files are.
+"""Per-host disks that can lose power: an image file with ext4, loop-mounted on the host's directory.
 
-The image in the lab's folder is made first, so that whatever is left of a disk can be found from it. A loop device
-goes with its last mount (autoclear); mounts inside the lab go with the lab, and ``remove`` undoes those outside.
+The image is created in the lab's directory before anything else, so that every leftover of a disk can be
+traced from it. A loop device is released with its last mount (autoclear). Mounts inside the lab disappear
+with the lab, and ``remove`` undoes those outside it.
 
-Losing power is ext4's own shutdown: from that moment nothing more reaches the device, neither data nor journal, and
-what was not synced is gone; the next mount replays the journal. So do xfstests test crash consistency
-(EXT4_IOC_SHUTDOWN in Linux' include/uapi/linux/ext4.h).
+Power loss is simulated with ext4's shutdown ioctl. From that moment neither data nor journal reaches the
+device, so anything that was not synced is lost, and the next mount replays the journal. xfstests tests crash
+consistency in the same way. Source: EXT4_IOC_SHUTDOWN in Linux's include/uapi/linux/ext4.h.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from outlast.pace import scaled
 
 FOLDER: Final = throttle.FOLDER
 SIZE_BYTES: Final = 2 * 1024**3
-"""Of the file system; the image is sparse and holds what is written."""
+"""The size of the file system. The image is sparse, so it takes up only as much space as has been written."""
 
 PROGRAMS: Final = ("losetup", "mkfs.ext4", "mount", "umount")
 OPTIONS: Final = "noatime,errors=remount-ro"
@@ -41,7 +42,7 @@ _NO_LOG_FLUSH: Final = 2
 
 
 def unavailable() -> str | None:
-    """Return why this user or machine can't make disks, None when it can."""
+    """Return the reason why this user or machine cannot create disks, or None if it can."""
     if os.geteuid() != 0:
         return "per-node disks require root, because ordinary users cannot set up loop devices"
     missing = [program for program in PROGRAMS if shutil.which(program) is None]
@@ -51,7 +52,11 @@ def unavailable() -> str | None:
 
 
 class LoopDisk:
-    """The disk of one host. See outlast.hosts.base.Disk. place: where it is mounted, if not at the host's folder."""
+    """A disk on a loop device. Implements ``outlast.hosts.base.Disk``.
+
+    Args:
+        place: The mount point. The default is the host's directory.
+    """
 
     def __init__(self, lab_folder: Path, host: str, place: Path | None = None) -> None:
         self._lab_folder = lab_folder
@@ -62,15 +67,15 @@ class LoopDisk:
 
     @property
     def exists(self) -> bool:
-        """Whether this host has one."""
+        """Whether the disk's image has been created."""
         return self._image.exists()
 
     def volume(self, name: str) -> LoopDisk:
-        """Return the disk that is mounted at a folder below the lab's."""
+        """Return the disk that is mounted at the named subdirectory of the lab's directory."""
         return type(self)(self._lab_folder, name, self._lab_folder / name)
 
     async def make(self) -> None:
-        """Make it, empty, and mount it; before the lab's own processes are started. Raises HostError."""
+        """Create an empty disk and mount it. Call this before the lab's processes start. Raises HostError."""
         self._image.parent.mkdir(exist_ok=True, mode=0o700)
         with self._image.open("xb") as file:
             file.truncate(SIZE_BYTES)
@@ -80,10 +85,11 @@ class LoopDisk:
         await _detach(await self._attach_and_mount())
 
     async def stop(self) -> None:
-        """Cut its power.
+        """Simulate a power loss.
 
-        Where the kernel can hold it up, it takes next to nothing for a moment before: what is acknowledged all the same
-        was on no disk. Without that, only a power loss in the millisecond of a sync would show it.
+        If the kernel supports throttling, the disk's writes are first stalled for a moment. Any commit that
+        the server acknowledges during the stall without waiting for the disk is then lost. Without the stall,
+        only a power loss in the very millisecond of a sync would expose such a server.
         """
         if throttle.unavailable() is None and not self.is_stopped:
             self._throttle.stall(throttle.loop_below(self._place, self._image), self._init)
@@ -91,7 +97,7 @@ class LoopDisk:
         await asyncio.to_thread(self._stop)
 
     async def drop_unwritten(self) -> None:
-        """Keep the image as it is now, and let what was held up go to the old one."""
+        """Copy the image for the next ``start``, then let the stalled writes drain into the old image."""
         if self._throttle.pace is not None:
             await self._keep()
             self._throttle.go_on(self._init)
@@ -104,7 +110,7 @@ class LoopDisk:
         try:
             place = os.open(self._place, os.O_RDONLY | os.O_DIRECTORY)
         except OSError:
-            return  # it has no power already
+            return  # the disk has already lost power
         try:
             fcntl.ioctl(place, _SHUTDOWN, struct.pack("I", _NO_LOG_FLUSH))
         except OSError as error:
@@ -113,7 +119,7 @@ class LoopDisk:
             os.close(place)
 
     async def fail(self) -> None:
-        """Have ext4 find an error: it turns read-only. Raises HostError."""
+        """Trigger an ext4 error, which makes the file system read-only. Raises HostError."""
         if self.is_stopped:
             return
         device = next(
@@ -129,7 +135,7 @@ class LoopDisk:
 
     @property
     def is_stopped(self) -> bool:
-        """Whether nothing reaches it any more: a file cannot be made there."""
+        """Whether the disk rejects writes, which is tested by creating a file on it."""
         probe = self._place / ".probe"
         try:
             probe.touch()
@@ -139,11 +145,12 @@ class LoopDisk:
         return False
 
     async def start(self) -> None:
-        """Give it power again: its journal is replayed. The host must be off. Raises HostError."""
+        """Remount a stopped disk, which replays its journal. The host must be off. Raises HostError."""
         if not self.is_stopped:
             return
-        # Other hosts' namespaces still hold the dead mount, so the same device would give the same dead file
-        # system again. And the kernel may write old buffers to that device yet, so the image becomes another file.
+        # Other hosts' namespaces still hold the dead mount, so mounting the same device would return the same
+        # dead file system. The kernel may also still write old buffers to that device. So a copy of the image
+        # is attached to a new device.
         if not self._kept.exists():
             await self._keep()
         self._kept.rename(self._image)
@@ -154,10 +161,10 @@ class LoopDisk:
             await self._mount_in_lab(device)
         finally:
             await _detach(device)
-        self.renew_pace()  # a slow disk is slow after a loss of power too
+        self.renew_pace()  # I/O limits survive a power loss
 
     def renew_pace(self) -> None:
-        """Apply its pace, if it has one, to the device and the control group that the host has now."""
+        """Reapply the I/O limits, if any, to the host's current device and control group."""
         if self.pace is not None:
             self._throttle.moved(throttle.loop_below(self._place, self._image), self._init)
 
@@ -165,7 +172,7 @@ class LoopDisk:
         """Mount a new device inside the lab, for runtimes whose labs do not see the machine's new mounts."""
 
     async def sync(self) -> None:
-        """Have everything written so far reach the device."""
+        """Flush all pending writes to the device."""
         place = os.open(self._place, os.O_RDONLY | os.O_DIRECTORY)
         try:
             await asyncio.to_thread(os.fsync, place)
@@ -175,33 +182,36 @@ class LoopDisk:
 
     @property
     def pace(self) -> DiskPace | None:
-        """What it is held to, None when it may do what it can."""
+        """The current I/O limits, or None if the disk is not throttled."""
         return self._throttle.pace
 
     @property
     def pace_means(self) -> str:
-        """By what it is held to a pace, in words."""
+        """A description of the mechanism that enforces the I/O limits."""
         return throttle.means()
 
     async def set_pace(self, pace: DiskPace | None) -> None:
-        """Hold it to a pace, also when it is mounted anew; None: no more. Raises HostError."""
+        """Set the I/O limits, or remove them if ``pace`` is None. They survive a remount. Raises HostError."""
         if pace is None:
             self._throttle.end()
         else:
             self._throttle.hold(throttle.loop_below(self._place, self._image), pace, self._init)
 
     def at_full_speed(self) -> contextlib.AbstractContextManager[None]:
-        """Have no process wait for it for a while: one that waits for a disk does not die before it answers."""
+        """Return a context manager that suspends the I/O limits.
+
+        Use it to kill a host: a process that is blocked on disk I/O cannot die until that I/O completes.
+        """
         return self._throttle.lifted(self._init)
 
     @property
     def _init(self) -> int | None:
-        """A process in the host's control group, by its pid on the machine; a runtime knows one."""
+        """The pid, on the machine, of a process in the host's control group. Each runtime overrides this."""
         return None
 
     async def _attach_and_mount(self) -> str:
         device = (await _run("losetup", "--find", "--show", str(self._image))).strip()
-        throttle.lift(throttle.number_of(device))  # what a lab that nobody took down may have left there
+        throttle.lift(throttle.number_of(device))  # clear limits left by a lab that was never removed
         try:
             await _run("mount", "-t", "ext4", "-o", OPTIONS, device, str(self._place))
         except HostError:
@@ -211,20 +221,20 @@ class LoopDisk:
 
 
 async def make_all(lab_folder: Path, hosts: Sequence[str], volumes: Sequence[str] = ()) -> None:
-    """Make a disk for each host, and for each volume: a folder below the lab's. Raises HostError."""
+    """Create a disk for each host and for each volume (a subdirectory of the lab's directory). Raises HostError."""
     disks = [LoopDisk(lab_folder, host) for host in hosts]
     disks += [LoopDisk(lab_folder, name, lab_folder / name) for name in volumes]
     await asyncio.gather(*(disk.make() for disk in disks))
 
 
 async def share_mounts(folder: Path) -> None:
-    """Make a new folder whose later mounts propagate to containers that bind it. Source: mount_namespaces(7)."""
+    """Create a directory whose future mounts propagate to containers that bind it. Source: mount_namespaces(7)."""
     folder.mkdir(mode=0o700)
     await _run("mount", "--bind", "--make-shared", str(folder), str(folder))
 
 
 def remove(lab_folder: Path) -> None:
-    """Unmount all that is mounted below a lab's folder and free its loop devices; safe to call again."""
+    """Unmount everything under a lab's directory and release its loop devices. Safe to repeat."""
     throttle.end_all(lab_folder)
     below = str(lab_folder) + "/"
     for point in reversed(mount_points_below(lab_folder)):
@@ -239,7 +249,7 @@ def remove(lab_folder: Path) -> None:
 
 
 async def _detach(device: str) -> None:
-    """Have a loop device go with its last mount, or at once when there is none."""
+    """Release a loop device when its last mount is removed, or immediately if it is not mounted."""
     await _run("losetup", "--detach", device)
 
 

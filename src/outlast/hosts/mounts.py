@@ -1,4 +1,4 @@
-"""What is mounted where this process runs. Source: proc_pid_mounts(5), getmntent(3)."""
+"""Reads the mount table of this process. Sources: proc_pid_mounts(5), getmntent(3)."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from typing import Final
 
 MOUNTS: Final = Path("/proc/self/mounts")
 _ESCAPED: Final = re.compile(rb"\\([0-7]{3})")
-"""How the kernel writes a blank, a tab, a newline, a number sign and a backslash in a name."""
+"""The octal escape that the kernel uses for a space, tab, newline, number sign or backslash in a name."""
 
 
 def mounts(table: Path = MOUNTS) -> Iterator[tuple[str, str]]:
-    """Yield the source and the mount point of each mount, in the order they were made."""
+    """Yield the source and the mount point of each mount, oldest first."""
     for line in table.read_bytes().splitlines():
         source, point = line.split()[:2]
         yield _unescaped(source), _unescaped(point)
 
 
 def mount_points_below(folder: Path | str, table: Path = MOUNTS) -> list[str]:
-    """Return the mount points in a folder and at it, in the order they were made."""
+    """Return the mount points at or under a directory, oldest first."""
     return [point for _, point in mounts(table) if point == str(folder) or point.startswith(f"{folder}/")]
 
 

@@ -1,4 +1,4 @@
-"""Ports of this machine that labs publish, and who else has them."""
+"""Binds the local ports that labs publish, and finds out which process holds a port that is in use."""
 
 from __future__ import annotations
 
@@ -11,21 +11,28 @@ from typing import Final
 from outlast.errors import UnavailableError
 
 GATE: Final = "lab-gate"
-"""The process of a lab that listens at its published ports (netns/launch.py)."""
+"""The name of a lab's port forwarder process, which listens on its published ports (see netns/launch.py)."""
 
 _LISTENS: Final = "0A"
 """The state of a listening socket in /proc/net/tcp. Source: proc_net_tcp of the kernel's documentation."""
 
 
 def bind_port(name: str, port: int | None, *, else_free: bool = False) -> socket.socket:
-    """Return a socket that listens at a port of 127.0.0.1, or at a free one: without a port, and with else_free while
-    that is in use. Raises UnavailableError when it is in use.
+    """Return a socket that listens on a port of 127.0.0.1.
+
+    Args:
+        name: The name under which the port is published, for error messages.
+        port: The port to bind. None or 0 selects any free port.
+        else_free: Whether to fall back to any free port if ``port`` cannot be bound.
+
+    Raises:
+        UnavailableError: The port cannot be bound, usually because it is in use.
     """
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind(("127.0.0.1", port or 0))
-        listener.listen(512)  # with SO_REUSEADDR two sockets can bind one port, and only this fails
+        listener.listen(512)  # with SO_REUSEADDR, two sockets can bind one port; only listen() fails
     except OSError as error:
         listener.close()
         if else_free and port:
@@ -40,8 +47,10 @@ def bind_port(name: str, port: int | None, *, else_free: bool = False) -> socket
 
 
 def port_holder(port: int) -> str:
-    """Return who listens at a TCP port, in words: a lab that is up, or a program with its pid; "" where that can't be
-    seen, as with other users' programs. Looks through all processes: some ms.
+    """Describe what listens on a TCP port: either a running lab, or a program and its pid.
+
+    Returns "" if the listener cannot be identified, for example because it belongs to another user. This
+    scans all processes, which takes a few milliseconds.
     """
     sockets = {f"socket:[{inode}]" for inode in _listening(port)}
     for process in Path("/proc").glob("[0-9]*") if sockets else ():

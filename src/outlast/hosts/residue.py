@@ -1,7 +1,7 @@
-"""Looks for what a lab left on the machine. Empty is the only good answer.
+"""Checks that a destroyed lab has left nothing behind on the machine.
 
-A census is taken while the lab lives: its processes (by pid and start time), their namespaces, its folder. After
-the lab is gone the machine is searched for each of them.
+While the lab is running, a census records its processes (by pid and start time), their namespaces and its
+directory. After the lab is destroyed, the machine is searched for each of them. Anything found is a leak.
 """
 
 from __future__ import annotations
@@ -24,10 +24,15 @@ _KINDS: Final = ("pid", "net", "mnt", "ipc", "uts", "user")
 
 @dataclass(frozen=True, slots=True)
 class Census:
-    """What there was of a lab. processes: (pid, start ticks); namespaces: as /proc shows them, pid:[…].
+    """A snapshot of the resources that a lab uses.
 
-    taken_ticks: when, in clock ticks since boot. slowed: loop devices that were held to a pace; groups: control groups.
-    others: processes of the machine that were not the lab's.
+    Attributes:
+        processes: The lab's processes, as (pid, start time in clock ticks).
+        namespaces: Their namespaces as /proc shows them, such as ``pid:[4026531836]``.
+        taken_ticks: The time of the snapshot, in clock ticks since boot.
+        slowed: The loop devices that had I/O limits.
+        groups: The control groups that were created for memory limits.
+        others: The machine's processes that did not belong to the lab.
     """
 
     folder: Path
@@ -40,7 +45,10 @@ class Census:
 
 
 def take_census(folder: Path) -> Census:
-    """Count what lives of the lab in folder: its init and all below it. O(processes of the machine)."""
+    """Record the resources of the lab in ``folder``, starting from its init process and all its descendants.
+
+    The cost is linear in the number of processes on the machine.
+    """
     slowed, groups = throttle.devices(folder), memory.groups(folder)
     root = init_pid(folder)
     if root is None:
@@ -60,7 +68,7 @@ def take_census(folder: Path) -> Census:
 
 
 def find_residue(census: Census) -> list[str]:
-    """Return what is still there, one line each; [] when the lab is gone without a trace."""
+    """Return one line for each resource in the census that still exists, or [] if nothing leaked."""
     left = []
     for pid, ticks in sorted(census.processes):
         try:
@@ -80,11 +88,15 @@ def find_residue(census: Census) -> list[str]:
 
 
 def _held(census: Census) -> set[str]:
-    """Return the census's namespaces that a process still holds.
+    """Return the namespaces in the census that some process still holds.
 
-    The kernel gives the number of a namespace that is gone to the next one that is made, so a process that started
-    after the census does not count: one of the lab's own would have a parent in it that is older. Nor does one that was
-    there and not the lab's: another lab that comes up at this moment.
+    The kernel reuses the number of a destroyed namespace for the next one that it creates, so two kinds of
+    process are ignored:
+
+    - Processes that started after the census. If one belonged to the lab, it would have an older ancestor in
+      the lab.
+    - Processes that existed at the time of the census but were not the lab's. They may belong to another lab
+      that is just starting.
     """
     held = set()
     for entry in Path("/proc").iterdir():
@@ -104,7 +116,7 @@ def _held(census: Census) -> set[str]:
 
 
 def _identified(pids: Iterable[int]) -> frozenset[tuple[int, int]]:
-    """Return the processes with their start times, without those that have ended meanwhile."""
+    """Return (pid, start time) for each process, skipping those that have already exited."""
     processes = set()
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
@@ -118,7 +130,7 @@ def _now_ticks() -> int:
 
 
 def _descendants(root: int) -> set[int]:
-    """Return root and every process below it. In a lab all orphans fall to its inits, so nothing escapes."""
+    """Return ``root`` and all its descendants. A lab's init processes adopt its orphans, so none is missed."""
     children: dict[int, list[int]] = {}
     for entry in Path("/proc").iterdir():
         if not entry.name.isdecimal():
@@ -146,7 +158,10 @@ def _namespace(pid: str, kind: str) -> str | None:
 
 
 def _is_zombie(pid: int) -> bool:
-    """A zombie holds nothing but its entry; it waits for a parent outside the lab to read its status."""
+    """Return whether a process is a zombie.
+
+    A zombie holds only its process table entry, until a parent outside the lab reads its exit status.
+    """
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
     except OSError:

@@ -1,4 +1,7 @@
-"""What labs can be made of, by name, and labs found again. Nothing outside ``hosts`` knows more of a runtime."""
+"""The runtime interface, and functions that look up a runtime by name or reopen an existing lab.
+
+Code outside ``hosts`` uses this module to work with a lab without knowing which runtime created it.
+"""
 
 from __future__ import annotations
 
@@ -67,12 +70,12 @@ class OwnLab(Lab, Protocol):
 
     @property
     def is_released(self) -> bool:
-        """Whether it outlives the process that created it."""
+        """Whether the lab outlives the process that created it."""
         ...
 
     @property
     def is_orphan(self) -> bool:
-        """Whether it ended with the process that created it."""
+        """Whether the lab was never released and has stopped, as happens when the process that created it dies."""
         ...
 
     async def leftovers(self) -> list[str]:
@@ -80,7 +83,7 @@ class OwnLab(Lab, Protocol):
         ...
 
     async def release(self) -> None:
-        """Let the lab outlive this process; it stays until it is destroyed."""
+        """Let the lab outlive this process. It then runs until it is destroyed."""
         ...
 
 
@@ -92,9 +95,13 @@ class Runtime(Protocol):
         ...
 
     async def create(self, folder: Path, plan: LabPlan) -> OwnLab:
-        """Make a lab in folder, which must not exist. Until it is released it ends when this process does.
+        """Create a lab in ``folder``, which must not exist.
 
-        Raises UnavailableError when this machine or user can't, HostError when it does not start.
+        Until the lab is released, it stops when this process exits.
+
+        Raises:
+            UnavailableError: This machine or user cannot run such a lab.
+            HostError: The lab did not start.
         """
         ...
 
@@ -103,18 +110,19 @@ class Runtime(Protocol):
         ...
 
     def remains(self, folder: Path) -> OwnLab:
-        """Return a lab from its directory alone, so that it can be destroyed."""
+        """Return a handle that can destroy a lab, using only its directory. The lab need not be running."""
         ...
 
 
 class AdoptsClusters(Runtime, Protocol):
-    """A runtime whose labs are records of clusters that the user runs. Their specs name it as their system.
+    """A runtime whose "labs" are only records of existing clusters that the user runs.
 
-    A plugin lists it under ``adopters``, so that it is not offered for new labs.
+    The spec of such a cluster names this runtime as its system. A plugin lists the runtime under
+    ``adopters``, so that it is not offered for new labs.
     """
 
     def require(self, lab: Lab, act: str) -> None:
-        """Raise UnavailableError unless the user has allowed an act on the cluster."""
+        """Raise UnavailableError unless the user has allowed the action ``act`` on the cluster."""
         ...
 
     def system(self) -> System[Any]:
@@ -127,7 +135,6 @@ _ADOPTERS: Final[Registry[AdoptsClusters]] = Registry("adopters", AdoptsClusters
 
 
 def runtime(name: str) -> Runtime:
-    """Return a runtime by its name."""
     return adopter(name) or _RUNTIMES[name]
 
 
@@ -137,12 +144,15 @@ def adopter(name: str) -> AdoptsClusters | None:
 
 
 def open_lab(folder: Path) -> OwnLab:
-    """Find the lab in folder again, whatever made it. Raises HostError when there is none or it does not answer."""
+    """Open the lab in ``folder`` with the runtime that created it.
+
+    Raises HostError if there is no lab or it does not respond.
+    """
     return runtime(saved_lab(folder)["runtime"]).open(folder)
 
 
 def remains(folder: Path) -> OwnLab:
-    """Return the lab in folder, whatever state it is in, so that it can be destroyed."""
+    """Return a handle that can destroy the lab in ``folder``, whatever state the lab is in."""
     try:
         made_by = saved_lab(folder)["runtime"]
     except HostError:
@@ -151,12 +161,15 @@ def remains(folder: Path) -> OwnLab:
 
 
 def host_here(folder: Path, address: str) -> Host:
-    """Return the host on which this process runs, by its folder, for programs of ours that start others there."""
+    """Return the host on which this process is running, given that host's directory and address.
+
+    Outlast's programs that run inside a host use this to start other programs there.
+    """
     return AgentHost(folder.parent.parent, folder.name, address)
 
 
 def no_containers() -> str | None:
-    """Return why labs cannot be made of containers here, None when they can."""
+    """Return the reason why the Docker runtime cannot be used here, or None if it can."""
     from outlast.hosts.docker.daemon import require_daemon
 
     try:
@@ -167,7 +180,7 @@ def no_containers() -> str | None:
 
 
 def image_files(image: str) -> tuple[Path, ...]:
-    """Return the programs of a container image and its PostgreSQL's libraries. Raises UnavailableError."""
+    """Return the paths of a container image's programs and PostgreSQL libraries. Raises UnavailableError."""
     from outlast.hosts.docker import contents, daemon
 
     daemon.require_local()
@@ -175,7 +188,7 @@ def image_files(image: str) -> tuple[Path, ...]:
 
 
 def image_output(image: str, *argv: str) -> str:
-    """Return what a command prints in a container image; cached. Raises UnavailableError."""
+    """Run a command in a container image and return its output, which is cached. Raises UnavailableError."""
     from outlast.hosts.docker import contents
 
     return contents.output(image, *argv)

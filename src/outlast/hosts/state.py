@@ -1,11 +1,11 @@
-"""Where Outlast keeps what it makes: one state folder, one cache folder, nothing else.
+"""Locates the state directory and the cache directory, where Outlast keeps everything that it creates.
 
-    STATE/labs/<lab>/    a lab that is up: its hosts' files, sockets, specification; removed with it
-    STATE/runs/<run>/    a stored run; kept until a person deletes it
-    CACHE/               what can be made again: database seeds
+    STATE/labs/<lab>/    a running lab: host files, sockets and specification; removed with the lab
+    STATE/runs/<run>/    a stored run; kept until the user deletes it
+    CACHE/               files that can be recreated, such as database seeds
 
-A lab's folder is made before anything else of the lab and removed after everything else, so whatever is
-left of a lab can be found from it: it is the journal of what was made.
+A lab's directory is created before any other part of the lab and removed after all of them. It therefore acts
+as a journal, from which every leftover of the lab can be found.
 """
 
 from __future__ import annotations
@@ -21,10 +21,13 @@ from outlast.errors import UnavailableError
 from outlast.former_name import FORMER_NAME, VARIABLES, variable
 
 RUNS: Final = "OUTLAST_RUNS"
-"""The variable by which a campaign keeps the stores of its runs together."""
+"""The environment variable that overrides the runs directory. A campaign sets it to keep its runs together."""
 
 STARTED_PROJECT: Final = "compose.json"
-"""In the folder of an attached lab: ``up --compose`` started its Compose project, so ``down`` removes it."""
+"""A file in an attached lab's directory, which records that ``up --compose`` started its Compose project.
+
+``down`` removes the project only if this file exists.
+"""
 
 
 def _base(name: str, xdg: str, default: str) -> Path:
@@ -35,9 +38,10 @@ def _base(name: str, xdg: str, default: str) -> Path:
 
 
 def default_folder(xdg: str, default: str, name: str) -> Path:
-    """Return the folder name in the place that the variable xdg names, else in default below the home folder.
+    """Return the directory ``name`` under the base directory given by the environment variable ``xdg``.
 
-    Source: XDG Base Directory Specification.
+    If the variable is not set, the base is ``default``, relative to the home directory. Source: XDG Base
+    Directory Specification.
     """
     root = os.environ.get(xdg)
     return (Path(root) if root else Path.home() / default) / name
@@ -65,17 +69,20 @@ def cache_folder() -> Path:
 
 
 def labs_folder() -> Path:
-    """Return the folder that holds a folder for each lab."""
+    """Return the directory that has one subdirectory for each lab."""
     return _made(state_folder() / "labs")
 
 
 def runs_folder() -> Path:
-    """Return the folder that holds a folder for each stored run: $OUTLAST_RUNS, else runs in the state folder."""
+    """Return the directory of stored runs: $OUTLAST_RUNS, else ``runs`` in the state directory."""
     return _made(Path(os.environ.get(RUNS) or state_folder() / "runs"))
 
 
 def former_state_folder() -> Path:
-    """Return where Holdfast kept its state: $HOLDFAST_STATE, else its default. The folder is not made."""
+    """Return the state directory of Holdfast (Outlast's former name), without creating it.
+
+    This is $HOLDFAST_STATE if that is set, and Holdfast's default location otherwise.
+    """
     chosen = os.environ.get(VARIABLES["OUTLAST_STATE"])
     return (
         Path(chosen).absolute() if chosen else default_folder("XDG_STATE_HOME", ".local/state", FORMER_NAME)
@@ -83,15 +90,19 @@ def former_state_folder() -> Path:
 
 
 def run_folder(name: str) -> Path:
-    """Return the folder of the stored run with this name: ours, or Holdfast's if only that one exists."""
+    """Return the directory of a stored run.
+
+    If the run exists only in Holdfast's state directory, return that path.
+    """
     own, former = runs_folder() / name, former_state_folder() / "runs" / name
     return former if not os.path.exists(own) and os.path.exists(former) else own  # noqa: PTH110 - never raises
 
 
 def run_folders() -> list[Path]:
-    """Return the folders of all stored runs, the oldest first.
+    """Return the directories of all stored runs, oldest first.
 
-    Holdfast's are among them, unless a variable confines Outlast to one place and none names Holdfast's.
+    Runs stored by Holdfast are included, unless OUTLAST_RUNS is set, or OUTLAST_STATE is set without
+    HOLDFAST_STATE.
     """
     folders = {}
     is_confined = os.environ.get("OUTLAST_STATE") and not os.environ.get(VARIABLES["OUTLAST_STATE"])
@@ -107,7 +118,7 @@ def _subfolders(parent: Path) -> dict[str, Path]:
 
 
 def new_run_folder(name: str) -> Path:
-    """Make and return a folder for a run: its time, its name, and a few letters against collisions."""
+    """Create a directory for a run, named with a timestamp, ``name`` and a random suffix to avoid collisions."""
     folder = runs_folder() / f"{timestamp()}-{name}-{secrets.token_hex(2)}"
     folder.mkdir(mode=0o700)
     return folder

@@ -1,15 +1,18 @@
-"""How fast a host's disk is: limits that the kernel's block I/O controller holds on one loop device.
+"""Throttles a host's disk, by setting limits on its loop device in the kernel's block I/O controller.
 
-A limit stays with the device's number when the device is detached, and holds for the next file that is attached there.
-So the device is written into the lab's folder before it gets a limit, the lab's removal lifts what stands there, and a
-device that is attached for a lab is freed of what a stranger may have left.
+A limit belongs to the device number. It remains after the device is detached, and applies to the next file
+that is attached there. Three things guard against stale limits: the device is recorded in the lab's directory
+before it gets a limit, destroying the lab removes the recorded limits, and every device that is attached for
+a lab is first cleared of limits left by others.
 
-In cgroup v1 a limit is not inherited, so it is set for the root group, where the kernel's threads are, and for the
-host's. In v2 it is inherited and the root takes none, so it is set for the topmost group above the host's. Others in
-that group never notice: the device is the host's alone, and no process is moved.
-Sources: Linux, Documentation/admin-guide/cgroup-v1/blkio-controller.rst and cgroup-v2.rst ("IO").
+In cgroup v1, limits are not inherited, so they are set both on the root group, which holds the kernel
+threads, and on the host's group. In cgroup v2, they are inherited but the root group cannot have any, so they
+are set on the topmost non-root ancestor of the host's group. Other processes in that group are unaffected,
+because only the host uses the device and no process is moved. Sources: Linux,
+Documentation/admin-guide/cgroup-v1/blkio-controller.rst and cgroup-v2.rst ("IO").
 
-Processes that wait for a slow disk cannot be killed until it has answered; ``lifted`` is for those who must.
+A process that is blocked on a slow disk cannot be killed until its I/O completes. Use ``Throttle.lifted`` to
+suspend the limits while killing it.
 """
 
 from __future__ import annotations
@@ -40,13 +43,13 @@ V2_LEAST: Final = 2
 
 
 def means() -> str:
-    """Name the mechanism that slows a disk down here."""
+    """Describe the mechanism that throttles disks on this machine."""
     name, version = (CONTROLLER, 1) if cgroups.mounted(CONTROLLER) else ("io", 2)
     return f"the {name} controller (cgroup version {version}) on its loop device"
 
 
 def unavailable() -> str | None:
-    """Return why this user or kernel can't slow a disk down, None when it can."""
+    """Return the reason why this user or kernel cannot throttle a disk, or None if it can."""
     if (mount := cgroups.mounted(CONTROLLER)) is not None:
         rules = [_file(mount[0], limit) for limit in LIMITS]
     elif (rule := _io_max("self")) is not None:
@@ -66,19 +69,26 @@ def unavailable() -> str | None:
 
 @dataclass(frozen=True, slots=True)
 class Throttle:
-    """What the disk of one host is held to. record: the file that says so, below the lab's folder."""
+    """The I/O limits of one host's disk.
+
+    Devices are given as ``major:minor``, such as ``7:3``. The ``init`` parameter of the methods is the pid of
+    any process in the host's control group.
+
+    Attributes:
+        record: The file in the lab's directory that records the limits and the devices that have them.
+    """
 
     record: Path
 
     @property
     def pace(self) -> DiskPace | None:
-        """What it is held to, None when it may do what it can."""
+        """The recorded I/O limits, or None if the disk is not throttled."""
         return DiskPace(**self._read()[1]) if self.record.exists() else None
 
     def hold(self, device: str, pace: DiskPace, init: int | None) -> None:
-        """Hold a device (``7:3``) to a pace, instead of the one before. init: a process of its host's group.
+        """Apply I/O limits to a device, and remove them from any device that was recorded before.
 
-        Raises HostError when the kernel refuses.
+        Raises HostError if the kernel rejects the limits.
         """
         before = self._read()[0]
         limits = asdict(pace)
@@ -89,24 +99,24 @@ class Throttle:
         write_atomic(self.record, json.dumps({"devices": [device], "pace": limits}))
 
     def moved(self, device: str, init: int | None) -> None:
-        """Have another device take the place of the one before."""
+        """Move the current limits, if any, to a new device."""
         if (pace := self.pace) is not None:
             self.hold(device, pace, init)
 
     def end(self) -> None:
-        """Let the disk do what it can; safe to call again."""
+        """Remove the limits and their record. Safe to repeat."""
         for device in self._read()[0]:
             if not _is_anothers(device, self.record.parent):
                 lift(device)
         self.record.unlink(missing_ok=True)
 
     def stall(self, device: str, init: int | None) -> None:
-        """Have a device take next to nothing, until ``go_on``. What it is held to otherwise stays on record."""
+        """Block nearly all writes to a device until ``go_on`` is called. The record keeps the previous limits."""
         self.hold(device, self.pace or DiskPace(), init)
         _set(device, asdict(STALLED), init)
 
     def go_on(self, init: int | None) -> None:
-        """Hold the disk to what it was held to before ``stall``."""
+        """Restore the limits that the disk had before ``stall``."""
         if self.pace in (None, DiskPace()):
             self.end()
         else:
@@ -114,14 +124,14 @@ class Throttle:
 
     @contextlib.contextmanager
     def lifted(self, init: int | None) -> Iterator[None]:
-        """Let the disk do what it can for a while."""
+        """Suspend the limits for the duration of the ``with`` block."""
         devices, limits = self._read()
         for device in devices:
             lift(device)
         try:
             yield
         finally:
-            if devices and self.record.exists():  # else it was healed meanwhile
+            if devices and self.record.exists():  # a missing record means that the fault has been healed
                 _set(devices[-1], limits, init)
 
     def _read(self) -> tuple[list[str], dict[str, int]]:
@@ -133,23 +143,23 @@ class Throttle:
 
 
 def records(lab_folder: Path) -> list[Path]:
-    """Return the records of the disks of a lab that are held to a pace."""
+    """Return the record files of a lab's throttled disks."""
     return sorted((lab_folder / FOLDER).glob(f"*{SUFFIX}"))
 
 
 def end_all(lab_folder: Path) -> None:
-    """Let all disks of a lab do what they can; safe to call again, and after its devices have gone."""
+    """Remove the I/O limits from all of a lab's disks. Safe to repeat, even after the devices are detached."""
     for record in records(lab_folder):
         Throttle(record).end()
 
 
 def devices(lab_folder: Path) -> frozenset[str]:
-    """Return the devices that a lab's folder says were held to a pace."""
+    """Return the devices that are recorded as throttled in a lab's directory."""
     return frozenset(device for record in records(lab_folder) for device in Throttle(record)._read()[0])
 
 
 def left(devices: Iterable[str], lab_folder: Path) -> list[str]:
-    """Return those limits that are still on devices which were a lab's, as words."""
+    """Describe the limits that remain on a lab's former devices, except devices that others have since reused."""
     return [
         f"{path.name.removeprefix('blkio.throttle.')} {value} on block device {device}"
         for device in sorted(devices)
@@ -159,22 +169,23 @@ def left(devices: Iterable[str], lab_folder: Path) -> list[str]:
 
 
 def lift(device: str) -> None:
-    """Take every limit from a device, in whichever group."""
+    """Remove all limits from a device, in every control group where Outlast could have set them."""
     for path, _value in _held(device):
         with contextlib.suppress(FileNotFoundError):
             path.write_text(_v2_rule(device, {}) if path.name == V2_FILE else f"{device} 0")
 
 
 def number_of(device: str) -> str:
-    """Return the number of a device (``/dev/loop3``) as rules have it: ``7:3``."""
+    """Return a device's number in the form that cgroup files use, such as ``7:3`` for ``/dev/loop3``."""
     device_id = Path(device).stat().st_rdev
     return f"{os.major(device_id)}:{os.minor(device_id)}"
 
 
 def loop_below(folder: Path, image: Path) -> str:
-    """Return the number of the loop device that is mounted on folder. Raises HostError unless it is image's.
+    """Return the number of the loop device that is mounted on ``folder``.
 
-    The machine's own disk is never taken for it.
+    Raises HostError unless the device is backed by ``image``, so that the machine's own disk is never
+    throttled by mistake.
     """
     device_id = folder.stat().st_dev
     device = f"{os.major(device_id)}:{os.minor(device_id)}"
@@ -184,7 +195,7 @@ def loop_below(folder: Path, image: Path) -> str:
 
 
 def _is_anothers(device: str, folder: Path) -> bool:
-    """Whether a device belongs to somebody else by now. folder: where the lab's own images are."""
+    """Return whether a loop device is now backed by a file outside ``folder``, the lab's image directory."""
     backing = _backing(device)
     return backing is not None and not backing.startswith(f"{folder.resolve()}/")
 
@@ -216,7 +227,7 @@ def _set(device: str, limits: dict[str, int], init: int | None) -> None:
 
 
 def _io_max(pid: int | str) -> Path | None:
-    """Return io.max of the topmost v2 group below the root that a process is in; None when there is none."""
+    """Return the io.max file of a process's topmost non-root cgroup v2 group, or None if there is none."""
     mount, group = cgroups.mounted_v2(), cgroups.group_of(pid, "")
     if mount is None or group is None or group == mount[0]:
         return None
@@ -225,13 +236,13 @@ def _io_max(pid: int | str) -> Path | None:
 
 
 def _v2_rule(device: str, limits: dict[str, int]) -> str:
-    """Return a line for io.max. A limit that is 0 or left out is lifted."""
+    """Return a line for io.max. A limit that is 0 or missing is written as unlimited."""
     values = {name: max(value, V2_LEAST) for name, value in limits.items() if value}
     return " ".join((device, *(f"{key}={values.get(name, 'max')}" for name, key in V2_KEYS.items())))
 
 
 def _held(device: str) -> list[tuple[Path, str]]:
-    """Return the limits that a device has: the file of each, and its value. Reads up to four files a group."""
+    """Return the file and value of each limit on a device. This reads up to four files per control group."""
     paths: list[Path] = []
     if mount := cgroups.mounted(CONTROLLER):
         paths = [_file(Path(group), limit) for group, _below, _files in os.walk(mount[0]) for limit in LIMITS]
@@ -246,5 +257,5 @@ def _held(device: str) -> list[tuple[Path, str]]:
 
 
 def _file(group: Path, limit: str) -> Path:
-    """Return a limit's file: ``write_iops`` is blkio.throttle.write_iops_device."""
+    """Return the cgroup v1 file for a limit, such as blkio.throttle.write_iops_device for ``write_iops``."""
     return group / f"blkio.throttle.{limit}_device"
