@@ -1,6 +1,7 @@
-"""Bandwidth between hosts, and their delays where netem makes them.
+"""Applies bandwidth limits and netem delays between hosts with traffic control (tc).
 
-Classes of a qdisc (tc-htb(8)) on the bridge's ports, made and removed as rules want.
+Each limit or delay is a class of an HTB qdisc (tc-htb(8)), either on a bridge port or on the sending host's
+device. Classes are added and removed as the rules change.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from outlast.net.rtnetlink import RtNetlink
 from outlast.net.ruleset import HTB_MAJOR, TrafficClass
 
 _ROOT: Final = HTB_MAJOR << 16
-_QUEUE_MS: Final = 200  # what a full queue delays a packet by
+_QUEUE_MS: Final = 200  # the delay that a full queue adds to a packet
 _PACKET_BYTES: Final = 1514
 _PACKET_BITS: Final = _PACKET_BYTES * 8
 _QUANTUM_BYTES: Final = 60_000
@@ -23,15 +24,21 @@ _DRAIN_S: Final = 2 * NETEM_DELAY_MS_MAX / 1000
 
 
 class Bandwidth:
-    """Classes by the index of the device that they are on."""
+    """Manages the HTB classes of each network device."""
 
     def __init__(self, route: RtNetlink) -> None:
         self._route = route
         self._classes: dict[int, dict[int, TrafficClass]] = {}
-        self._drained_at: dict[tuple[int, int], float] = {}  # by device and minor; monotonic seconds
+        # Monotonic deadlines in seconds, keyed by device index and class minor number.
+        self._drained_at: dict[tuple[int, int], float] = {}
 
     def make(self, classes: Sequence[TrafficClass], ports: Mapping[str, int]) -> None:
-        """Have these classes and no others. ports: the device of each host that is on, by address."""
+        """Add and remove classes so that the devices have exactly these, plus any that are still draining.
+
+        Args:
+            ports: The index of the device to use for each destination address. Classes for other destinations
+                are skipped.
+        """
         wanted: dict[int, dict[int, TrafficClass]] = {}
         for share in classes:
             if share.destination in ports:
@@ -45,7 +52,7 @@ class Bandwidth:
         for device, mine in wanted.items():
             there = self._classes.get(device)
             if there is None:
-                # Packets without a mark match no class and pass at once.
+                # Packets that no rule assigns to a class pass through without delay.
                 self._route.add_htb(device, _ROOT)
                 there = self._classes[device] = {}
             for minor in [minor for minor in there if minor not in mine]:
@@ -57,9 +64,10 @@ class Bandwidth:
                     there[minor] = share
 
     def _keep_draining(self, wanted: dict[int, dict[int, TrafficClass]], living: set[int]) -> None:
-        """Add to wanted the healed delays that may still hold packets: removing a class drops what is in it.
+        """Add to ``wanted`` the classes of healed delays that may still hold packets.
 
-        Nothing is marked for them any more; they go with a later change, or with their device.
+        Removing a class drops the packets in it. No new packets enter these classes, and they are removed by
+        a later rule change or together with their device.
         """
         now, before, self._drained_at = time.monotonic(), self._drained_at, {}
         for device in living & self._classes.keys():

@@ -1,7 +1,8 @@
-"""The lab's gate: carries published ports into the lab, and dials addresses of the lab for the tool.
+"""The gate: a port forwarder that serves a lab's published ports and opens connections into the lab.
 
-A listening socket belongs to the network namespace in which it was opened, whoever accepts from it. So the
-tool opens one on 127.0.0.1 of the machine and hands it over; connections made here start inside the lab.
+A listening socket stays in the network namespace in which it was created, no matter which process accepts
+from it. Outlast therefore creates the socket on the machine's 127.0.0.1 and passes it to the gate. The gate
+runs inside the lab's network namespace, so its outgoing connections can reach the hosts.
 """
 
 from __future__ import annotations
@@ -22,15 +23,18 @@ CHUNK_BYTES: Final = 256 * 1024
 CONNECT_TIMEOUT_S: Final = 5.0
 CONNECTIONS_MAX: Final = 2000
 DEAD_AFTER_MS: Final = 5000
-"""When a connection into the lab counts as dead. A client outside talks to us over loopback, where nothing ever dies:
-it would wait for ever for a host without power, whatever it set for itself. Our own connection strings ask for as
-much."""
+"""The TCP_USER_TIMEOUT of a forwarded connection into the lab.
+
+A client outside the lab connects to the gate over loopback, where packets are never lost, so its own TCP
+timeouts never fire. Without this timeout it would wait forever for a host that has lost power. The connection
+strings that Outlast gives to applications use the same value.
+"""
 
 KEEPALIVE_S: Final = 1
 
 
 class Gate:
-    """Serve on the unix socket in folder."""
+    """The port forwarder. It takes requests on a Unix socket in the lab's directory."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -40,8 +44,8 @@ class Gate:
 
     def serve(self) -> NoReturn:
         """Serve until killed."""
-        # Both ends of a fork may be process 1 of their pid namespace, so asyncio can't tell the child by its
-        # pid from a parent in which a loop was running.
+        # asyncio detects a fork by a change of pid, but parent and child can both be process 1 of their pid
+        # namespaces. It could then mistake the parent's running loop for this process's own.
         asyncio._set_running_loop(None)
         asyncio.run(self._main())
         raise AssertionError("the port forwarder's event loop exited")
@@ -57,7 +61,7 @@ class Gate:
             task.add_done_callback(self._tasks.discard)
 
     async def _converse(self, connection: socket.socket) -> None:
-        """Answer one caller until it leaves."""
+        """Handle one client's requests until it disconnects."""
         readable = asyncio.Event()
         loop = asyncio.get_running_loop()
         loop.add_reader(connection, readable.set)
@@ -68,7 +72,7 @@ class Gate:
                 try:
                     message, fds = messages.receive(connection)
                 except BlockingIOError:
-                    continue  # the loop told of data that the last round has taken already
+                    continue  # stale wake-up: the previous iteration already read this data
                 if message is None:
                     return
                 try:
@@ -120,7 +124,7 @@ class Gate:
     async def _carry(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, address: str, port: int
     ) -> None:
-        """Carry one connection into the lab and back until either side ends it."""
+        """Forward one connection into the lab, in both directions, until it is closed."""
         if self._open >= CONNECTIONS_MAX:
             writer.transport.abort()
             return
@@ -141,7 +145,7 @@ class Gate:
         try:
             await asyncio.gather(_pump(reader, far_writer), _pump(far_reader, writer))
         except OSError:
-            # One side reset: the other must see the same, not an orderly end.
+            # One side was reset, so abort the other side too instead of closing it cleanly.
             writer.transport.abort()
             far_writer.transport.abort()
         finally:
@@ -151,7 +155,7 @@ class Gate:
 
 
 def _set_keepalive(far: socket.socket) -> None:
-    """Have a connection end, with an error, soon after its other end stops answering. Source: tcp(7)."""
+    """Make a connection fail soon after its peer stops responding. Source: tcp(7)."""
     far.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     far.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_S)
     far.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_S)
@@ -159,7 +163,7 @@ def _set_keepalive(far: socket.socket) -> None:
 
 
 async def _pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Copy until the end of reader, then tell writer's side that no more comes."""
+    """Copy from ``reader`` to ``writer`` until EOF, then half-close ``writer``."""
     while chunk := await reader.read(CHUNK_BYTES):
         writer.write(chunk)
         await writer.drain()

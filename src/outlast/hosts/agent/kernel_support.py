@@ -1,4 +1,7 @@
-"""Which of the kernel's parts are available here. Each is tried once, in the lab's own namespace, and undone."""
+"""Detects which kernel features are available for network faults.
+
+Each feature is tested once, by using it in the current network namespace and then undoing the change.
+"""
 
 from __future__ import annotations
 
@@ -23,29 +26,33 @@ _TRIAL_HANDLE: Final = 0x10000
 
 
 class KernelSupport:
-    """Tries lazily and remembers. on_bridge: rules are made at a bridge of ours, and not within the hosts."""
+    """Tests kernel features on first use, and caches the results.
+
+    Args:
+        on_bridge: Whether rules are enforced on a bridge that Outlast owns, instead of inside each host.
+    """
 
     def __init__(self, route: RtNetlink, *, on_bridge: bool = True) -> None:
         self._route = route
         self._on_bridge = on_bridge
 
     def to_document(self) -> messages.Message:
-        """Return for each mechanism why it is not available, None when it is."""
+        """Return a mapping from each mechanism to the reason why it is unavailable, or to None."""
         return dict(self._missing)
 
     @property
     def native_queue(self) -> bool:
-        """Whether nftables has its own expression for queues; else iptables' target serves."""
+        """Whether nftables has its native queue expression. If not, the iptables NFQUEUE target is used."""
         return self._native_queue is None
 
     def assign(self, rules: Iterable[Rule]) -> list[Rule]:
-        """Return rules as this kernel is to make them: delays by netem where it has that."""
+        """Return the rules with ``by_netem`` set on the delays that netem will handle, if this kernel has netem."""
         wanted = list(rules)
         could = any(rule.conditions.suits_netem for rule in wanted)
         return with_netem(wanted) if could and self._netem is None else wanted
 
     def words(self, rule: Rule) -> list[str]:
-        """Name the mechanisms that make a rule, as assign returned it."""
+        """Describe the kernel mechanisms that enforce a rule. The rule must come from ``assign``."""
         conditions = rule.conditions
         means = []
         cut_at, shaped_at = "at the bridge", "on the bridge's ports"
@@ -120,7 +127,7 @@ def _try_queue(*, native: bool) -> None:
 
 
 def _try_destroy() -> None:
-    """Make a connection to ourselves and break it."""
+    """Test that connections can be reset, by destroying a loopback connection. Raises OSError."""
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
         socket.create_connection(listener.getsockname()) as trial,
@@ -133,7 +140,7 @@ def _try_destroy() -> None:
 
 
 def _try(family: int, hook: int, expressions: Sequence[nft.Expression], device: str | None = None) -> None:
-    """Make a table with one rule and take it away again. Raises OSError."""
+    """Test nftables expressions, by creating a table with one rule and deleting it again. Raises OSError."""
     batch: list[NetlinkMessage] = [
         nft.new_table(family, _TABLE),
         nft.new_chain(family, _TABLE, _CHAIN, hook, 0, device),

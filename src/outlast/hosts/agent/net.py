@@ -1,4 +1,4 @@
-"""The tool's end of a lab's network: asks the wires process, which holds the rules."""
+"""The client for a lab's network. It sends requests to the wires process, which holds the fault rules."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _GRACE_S: Final = 10.0
 
 
 class AgentNet:
-    """What happens to packets between the hosts of one lab. See outlast.net.base.Net."""
+    """Controls and probes the network between a lab's hosts. Implements ``outlast.net.base.Net``."""
 
     def __init__(self, folder: Path, hosts: Mapping[str, Host]) -> None:
         self._folder = folder
@@ -26,7 +26,10 @@ class AgentNet:
         self._mechanisms: messages.Message | None = None
 
     def unavailable(self, conditions: Conditions) -> str | None:
-        """Return why this kernel or user can't make the conditions. Blocks for some milliseconds, once."""
+        """Return the reason why this kernel or user cannot apply the conditions, or None if it can.
+
+        The first call blocks for a few milliseconds.
+        """
         missing = self._missing()
         by_netem = conditions.suits_netem and not missing[KernelPart.NETEM]
         needed = {
@@ -40,12 +43,12 @@ class AgentNet:
         return str(why[0]) if why else None
 
     def unavailable_reset(self) -> str | None:
-        """Return why this kernel or user can't break connections."""
+        """Return the reason why this kernel or user cannot reset connections, or None if it can."""
         missing = self._missing()[KernelPart.RESET]
         return None if missing is None else str(missing)
 
     def mechanisms(self) -> dict[str, str | None]:
-        """Return for each of the kernel's parts why it is not available here, None when it is."""
+        """Return a mapping from each kernel feature to the reason why it is unavailable, or to None."""
         return {name: None if why is None else str(why) for name, why in self._missing().items()}
 
     def _missing(self) -> messages.Message:
@@ -58,18 +61,18 @@ class AgentNet:
         return self._mechanisms
 
     async def plan(self, rules: Sequence[Rule]) -> RulePlan:
-        """Have the lab's counter of rules go on, and ask how it would make them."""
+        """Allocate ids for the rules and find out which mechanisms would enforce them, without applying them."""
         reply = await self._ask({"op": "net_plan", "rules": self._documents(rules)})
         ids = _numbers(reply["ids"])
         planned = tuple(replace(rule, id=rule_id) for rule, rule_id in zip(rules, ids, strict=True))
         return RulePlan(planned, tuple(_words(reply["mechanisms"])))
 
     async def apply(self, rules: Sequence[Rule]) -> None:
-        """Put all rules into force at once."""
+        """Apply all the rules in one request."""
         await self._ask({"op": "net_apply", "rules": self._documents(rules)})
 
     def _documents(self, rules: Sequence[Rule]) -> list[dict[str, Any]]:
-        """Return rules as the wires process knows them: hosts by address."""
+        """Serialize rules for the wires process, which identifies hosts by address instead of by name."""
         return [
             replace(
                 rule,
@@ -80,7 +83,7 @@ class AgentNet:
         ]
 
     async def heal(self, ids: Sequence[int] | None = None) -> tuple[int, ...]:
-        """Remove rules by id, None for all."""
+        """Remove the rules with these ids, or all rules if ``ids`` is None. Return the ids that were removed."""
         reply = await self._ask({"op": "net_heal", "ids": None if ids is None else list(ids)})
         if died := _numbers(reply["died"]):
             raise HostError(
@@ -90,7 +93,7 @@ class AgentNet:
         return _numbers(reply["ids"])
 
     async def active(self) -> tuple[Rule, ...]:
-        """Return all rules in force."""
+        """Return all active rules."""
         reply = await self._ask({"op": "net_active"})
         documents = reply["rules"]
         assert isinstance(documents, list)
@@ -116,7 +119,7 @@ class AgentNet:
         port: int = 0,
         size_bytes: int = 64,
     ) -> Measurement:
-        """Send datagrams from src and see what reaches dst."""
+        """Send UDP datagrams from ``src`` and measure what reaches ``dst``."""
         answer = await self._measure_one(
             src,
             dst,
@@ -135,7 +138,7 @@ class AgentNet:
     async def probe_all(
         self, links: Sequence[Link], *, count: int = 5, interval_ms: float = 1.0, patience_ms: float = 250.0
     ) -> tuple[Measurement | None, ...]:
-        """Send datagrams on several links at once."""
+        """Probe several links concurrently. The result is None for a link that could not be probed."""
         if not links:
             return ()
         asked: messages.Message = {
@@ -154,7 +157,7 @@ class AgentNet:
     async def probe_rate(
         self, src: str, dst: str, *, duration_ms: float = 500.0, size_bytes: int = 1400, port: int = 0
     ) -> Measurement:
-        """Send as fast as the wire takes it and see how much reaches dst."""
+        """Send datagrams from ``src`` as fast as possible and measure the rate at which they reach ``dst``."""
         asked: messages.Message = {"kind": "rate", "duration_ms": duration_ms, "size_bytes": size_bytes}
         answer = await self._measure_one(src, dst, asked, port, duration_ms / 1000)
         return _measurement(src, dst, answer)
@@ -162,7 +165,7 @@ class AgentNet:
     async def converse(
         self, src: str, dst: str, *, patience_ms: float = 500.0, port: int = 0
     ) -> Conversation:
-        """Connect from src to a listener of our own on dst, ask, be answered, and be closed upon."""
+        """Time a TCP handshake, one request and response, and the server's close, from ``src`` to ``dst``."""
         asked: messages.Message = {"kind": "converse", "patience_ms": patience_ms}
         answer = await self._measure_one(src, dst, asked, port, 4 * patience_ms / 1000)
         return Conversation(
@@ -172,13 +175,13 @@ class AgentNet:
     async def connections(
         self, sources: Sequence[str], destinations: Sequence[str], ports: Sequence[int] = ()
     ) -> tuple[str, ...]:
-        """Return the established TCP connections between two groups."""
+        """Return the established TCP connections between two groups of hosts."""
         return await self._connections(sources, destinations, ports, breaks=False)
 
     async def reset(
         self, sources: Sequence[str], destinations: Sequence[str], ports: Sequence[int] = ()
     ) -> tuple[str, ...]:
-        """Break the established TCP connections between two groups."""
+        """Reset the established TCP connections between two groups of hosts, and return them."""
         return await self._connections(sources, destinations, ports, breaks=True)
 
     async def _connections(

@@ -1,8 +1,10 @@
-"""A word to clients of PostgreSQL whose host in the lab does not answer: try the next one.
+"""Rejects a PostgreSQL client whose lab host is unreachable, in a way that makes it try the next host.
 
-A published port is open while its host is dead, so libpq, which goes on to the next host of its list only when it
-could not connect, would give up. It also goes on when a server says that it cannot take connections now.
-Source: PostgreSQL manual, "Message Formats"; libpq's fe-connect.c, ERRCODE_CANNOT_CONNECT_NOW.
+A published port still accepts connections while its host is down. libpq normally moves on to the next host in
+its list only if it cannot connect, so it would give up here. However, it also moves on when a server reports
+that it cannot accept connections now, so this module sends that error.
+
+Sources: PostgreSQL manual, "Message Formats"; ERRCODE_CANNOT_CONNECT_NOW in libpq's fe-connect.c.
 """
 
 from __future__ import annotations
@@ -23,7 +25,10 @@ _FIELDS: Final = {
 
 
 async def send_to_next_host(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Answer a client's first messages, if they are PostgreSQL's. Raises OSError, EOFError when it leaves."""
+    """Decline encryption and answer a PostgreSQL startup message with error 57P03. Ignore other protocols.
+
+    Raises OSError or EOFError if the client disconnects.
+    """
     while True:
         length, code = struct.unpack(">ii", await reader.readexactly(8))
         if code not in _ENCRYPTION:

@@ -1,7 +1,8 @@
-"""The packets of the host that this process is on: its rules, its cable, and sockets for probes.
+"""Manages the network of the host on which this process runs: fault rules, link state and probe sockets.
 
-Part of a host's agent where the wires between hosts are not ours: all of it works in the host's own network namespace
-and goes with it. It wants CAP_NET_ADMIN there and nothing else.
+This is part of a host's agent in runtimes where Outlast does not own the bridge, such as Docker. Every change
+is made in the host's own network namespace and disappears with it. The only privilege needed is CAP_NET_ADMIN
+in that namespace.
 """
 
 from __future__ import annotations
@@ -39,16 +40,20 @@ DEVICE: Final = "eth0"
 
 @dataclass(frozen=True, slots=True)
 class _OwnHost(WiredHost):
-    """This host: its network is where we are."""
+    """The host on which this process runs."""
 
     @contextmanager
     def network(self) -> Iterator[None]:
-        """Stay."""
+        """Do nothing: this process is already in the host's network namespace."""
         yield
 
 
 class OwnNet:
-    """Serve what concerns this host's packets. address: its own in the lab."""
+    """Handles network requests for this host.
+
+    Args:
+        address: The host's IP address in the lab.
+    """
 
     def __init__(self, address: str) -> None:
         self._host = _OwnHost(1, socket.gethostname(), address, syscalls.pidfd_open(os.getpid()), DEVICE, 0)
@@ -60,7 +65,7 @@ class OwnNet:
         self._single = False
 
     def serve_on(self, server: RequestServer) -> None:
-        """Answer what a lab's wires ask of each host (see spread_rules.py)."""
+        """Register handlers for the requests from the lab's wires process (see spread_rules.py)."""
         server.handlers |= {
             "own_rules": lambda message, _fds, _caller: self._obey(message),
             "own_died": lambda _message, _fds, _caller: {
@@ -77,9 +82,11 @@ class OwnNet:
         }
 
     def _plug(self, plugged: bool) -> messages.Message:
-        """Pull the cable, or plug it in. Peers soon find that nobody has the address, as when a machine is gone.
+        """Connect or disconnect the host's network link.
 
-        Clients outside the lab come by the machine's proxy, over loopback, where nothing ever dies: they are told.
+        A disconnected host stops answering ARP, so its peers soon find the address unreachable, as they would
+        if a real server had disappeared. Clients outside the lab connect through Docker's proxy over
+        loopback, where they would never time out, so their connections are reset explicitly.
         """
         if not plugged:
             outside = _gateway()
@@ -91,7 +98,7 @@ class OwnNet:
         return {}
 
     def _obey(self, message: messages.Message) -> messages.Message:
-        """Have the kernel do what all rules in force say of this host, and nothing else."""
+        """Replace this host's kernel configuration with the one that the rules in the message require."""
         documents = message["rules"]
         if not isinstance(documents, list):
             raise ValueError("the own_rules request requires a list of rules")
@@ -116,7 +123,7 @@ class OwnNet:
         return {}
 
     def _socket(self, message: messages.Message, _fds: list[int], caller: socket.socket) -> None:
-        """Open a socket for a probe and hand it over."""
+        """Open a probe socket and pass it to the caller."""
         port, stream, is_free = int(str(message["port"])), bool(message["stream"]), True
         if message["receives"]:
             opened, is_free = self._host.open_receiver(port, stream=stream)
@@ -127,7 +134,10 @@ class OwnNet:
 
 
 def _gateway() -> str:
-    """Return the machine's address in this network, "" when there is none. Source: proc_net_route(5)."""
+    """Return the default gateway, which is the machine's address in this network, or "" if there is none.
+
+    Source: proc_net_route(5).
+    """
     routes = (line.split() for line in Path("/proc/net/route").read_text().splitlines()[1:])
     gateways = (int(fields[2], 16) for fields in routes if fields[1] == "00000000")
     return next((socket.inet_ntoa(gateway.to_bytes(4, sys.byteorder)) for gateway in gateways), "")

@@ -1,4 +1,7 @@
-"""Probes between hosts: sockets of ours in two hosts' networks, in a child of the wires process."""
+"""Runs probes between two hosts, using sockets opened in their network namespaces.
+
+Each probe runs in a forked child of the wires process.
+"""
 
 from __future__ import annotations
 
@@ -16,46 +19,50 @@ from outlast.hosts.agent.request_server import answer
 from outlast.net import probe, sockets
 from outlast.net.sockets import TcpConnection
 
-CONNECTIONS_SHOWN: Final = 1000  # a message has room for them
+CONNECTIONS_SHOWN: Final = 1000  # limited so that the list fits in one message
 
 
 class ProbedHost(Protocol):
-    """A host in whose network sockets can be opened. All of it raises OSError when the host is off."""
+    """A host in whose network namespace sockets can be opened. Access to a host that is off raises OSError."""
 
     @property
     def address(self) -> str:
-        """Its address in the lab."""
+        """The host's IP address in the lab."""
         ...
 
     @property
     def handles(self) -> tuple[int, ...]:
-        """The descriptors by which it is reached."""
+        """The file descriptors that a forked child must keep open to reach the host."""
         ...
 
     def open_receiver(self, port: int, *, stream: bool) -> tuple[socket.socket, bool]:
-        """Return open_receiver of this module, called in the host's network."""
+        """Call this module's ``open_receiver`` in the host's network namespace."""
         ...
 
     def open_sender(self, port: int, *, stream: bool) -> socket.socket:
-        """Return open_sender of this module, called in the host's network."""
+        """Call this module's ``open_sender`` in the host's network namespace."""
         ...
 
     def checksum_errors(self) -> int:
-        """Return how many packets its kernel has dropped for a wrong checksum."""
+        """Return the number of UDP datagrams that the host has dropped because of a bad checksum."""
         ...
 
     def addresses_in_use(self) -> set[str]:
-        """Return the addresses at which it has connections: its own, and a virtual one that it holds."""
+        """Return the host's addresses that have connections, including any virtual IP that it holds."""
         ...
 
     def connections(self, wanted: ConnectionsWanted) -> list[str]:
-        """Return own_connections of this module, called in the host's network."""
+        """Call this module's ``own_connections`` in the host's network namespace."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Ends:
-    """One direction between two hosts. port: of the destination, 0 for any free one."""
+    """The two ends of a one-way probe.
+
+    Attributes:
+        port: The destination port, or 0 for any free port.
+    """
 
     source: ProbedHost
     destination: ProbedHost
@@ -63,10 +70,10 @@ class Ends:
 
 
 def measure(message: messages.Message, ends: Sequence[Ends]) -> messages.Message:
-    """Carry out the probe that a message asks for, on all ways at once.
+    """Run the probe that a message requests, on all links.
 
-    Returns in ``found`` one document a way; one that could not be measured has an ``error``, a host that is
-    off for example. Raises ValueError for nonsense.
+    The reply's ``found`` list has one result for each link. If a link could not be measured, for example
+    because a host is off, its result contains an ``error``. Raises ValueError if the request is invalid.
     """
     stream = message["kind"] == "converse"
     answers: list[messages.Message] = [{} for _ in ends]
@@ -90,16 +97,20 @@ def measure(message: messages.Message, ends: Sequence[Ends]) -> messages.Message
 
 
 def _open(opened: ExitStack, ends: Ends, *, stream: bool) -> tuple[socket.socket, socket.socket]:
-    """Return a socket at the source and one at the destination."""
+    """Open and return a sender socket on the source host and a receiver socket on the destination host."""
     far, is_free = ends.destination.open_receiver(ends.port, stream=stream)
     opened.enter_context(far)
-    # A rule about a port is about either end's: where a server has it, the client's own will do.
+    # A rule matches its port at either end of a connection. So if a server already uses the port on the
+    # destination, bind the sender to it instead.
     near = ends.source.open_sender(0 if is_free else ends.port, stream=stream)
     return opened.enter_context(near), far
 
 
 def open_receiver(address: str, port: int, *, stream: bool) -> tuple[socket.socket, bool]:
-    """Return a socket of this network at an address, and whether the port was free; else it has any other."""
+    """Open a receiver socket in the current network namespace. Return it, and whether ``port`` was free.
+
+    If the port is in use, the socket is bound to any free port instead.
+    """
     far = socket.socket(socket.AF_INET, socket.SOCK_STREAM if stream else socket.SOCK_DGRAM)
     try:
         is_free = _bind(far, address, port)
@@ -114,7 +125,7 @@ def open_receiver(address: str, port: int, *, stream: bool) -> tuple[socket.sock
 
 
 def open_sender(address: str, port: int, *, stream: bool) -> socket.socket:
-    """Return a socket of this network at an address and a port. Raises OSError when that is in use."""
+    """Open a sender socket in the current network namespace. Raises OSError if the port is in use."""
     near = socket.socket(socket.AF_INET, socket.SOCK_STREAM if stream else socket.SOCK_DGRAM)
     if not _bind(near, address, port):
         near.close()
@@ -123,7 +134,7 @@ def open_sender(address: str, port: int, *, stream: bool) -> socket.socket:
 
 
 def _bind(sock: socket.socket, address: str, port: int) -> bool:
-    """Bind a socket; False when the port is in use."""
+    """Bind a socket. Return False if the port is in use."""
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
         sock.bind((address, port))
@@ -136,9 +147,11 @@ def _bind(sock: socket.socket, address: str, port: int) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class ConnectionsWanted:
-    """Established TCP connections between two groups of addresses, at these ports of either end.
+    """A filter that selects established TCP connections between two groups of addresses.
 
-    No ports are all ports. breaks: break them too.
+    Attributes:
+        ports: A connection matches if either of its ends has one of these ports. If empty, all ports match.
+        breaks: Whether to reset the matching connections as well as list them.
     """
 
     sources: frozenset[str]
@@ -148,14 +161,13 @@ class ConnectionsWanted:
 
     @classmethod
     def read(cls, message: messages.Message) -> ConnectionsWanted:
-        """Read it from a message. Raises ValueError."""
+        """Parse the filter from a request. Raises ValueError."""
         sources, destinations, ports = message["sources"], message["destinations"], message["ports"]
         if not isinstance(sources, list) or not isinstance(destinations, list) or not isinstance(ports, list):
             raise ValueError("the net_connections request requires sources, destinations and ports")
         return cls(frozenset(sources), frozenset(destinations), frozenset(ports), bool(message["breaks"]))
 
     def to_message(self) -> messages.Message:
-        """Return what read reads."""
         return {
             "sources": sorted(self.sources),
             "destinations": sorted(self.destinations),
@@ -165,18 +177,21 @@ class ConnectionsWanted:
 
     @property
     def addresses(self) -> frozenset[str]:
-        """Return all addresses in question."""
+        """The source and destination addresses together."""
         return self.sources | self.destinations
 
     def match(self, connection: TcpConnection) -> bool:
-        """Whether a connection, seen from either end, is wanted."""
+        """Return whether a connection matches the filter, in either direction."""
         ends = ((connection.address, connection.peer), (connection.peer, connection.address))
         between = any(a in self.sources and b in self.destinations for a, b in ends)
         return between and (not self.ports or bool(self.ports & {connection.port, connection.peer_port}))
 
 
 def connections(wanted: ConnectionsWanted, hosts: Sequence[ProbedHost]) -> messages.Message:
-    """Return the wanted connections of the hosts, each once; those found broken, when that is asked for."""
+    """List the hosts' matching connections without duplicates, resetting them if ``wanted.breaks`` is set.
+
+    A virtual IP counts as part of the same group as the host that currently holds it.
+    """
     held = {host.address: host.addresses_in_use() for host in hosts}
     sources, destinations = (
         group.union(*(held.get(address, ()) for address in group))
@@ -188,13 +203,16 @@ def connections(wanted: ConnectionsWanted, hosts: Sequence[ProbedHost]) -> messa
 
 
 def own_addresses_in_use() -> set[str]:
-    """Return the IPv4 addresses, other than loopback, that this network has now and has connections at."""
+    """Return the non-loopback IPv4 addresses that this network namespace still holds and has connections on."""
     used = {connection.address for connection in sockets.established()}
     return {address for address in used if not address.startswith("127.") and _is_own(address)}
 
 
 def _is_own(address: str) -> bool:
-    """A connection outlives its address, which may have moved to another host."""
+    """Return whether this network namespace currently holds an address.
+
+    A connection can outlive its local address, which may have moved to another host.
+    """
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as trial:
         try:
             trial.bind((address, 0))
@@ -204,7 +222,10 @@ def _is_own(address: str) -> bool:
 
 
 def own_connections(wanted: ConnectionsWanted) -> list[str]:
-    """Return the wanted connections of this network; those found broken, when that is asked for."""
+    """Return the matching connections in this network namespace.
+
+    If ``wanted.breaks`` is set, reset them and return only those that were reset.
+    """
     return [
         str(connection)
         for connection in sockets.established()
@@ -241,7 +262,7 @@ def _carry_out(
 
 
 def in_child(work: Callable[[], messages.Message], caller: socket.socket, keep: tuple[int, ...] = ()) -> None:
-    """Fork a process that does work, answers the caller and ends."""
+    """Fork a child that calls ``work``, sends the result to ``caller``, and exits."""
     if os.fork():
         return
 

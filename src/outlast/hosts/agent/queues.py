@@ -1,9 +1,12 @@
-"""The queues of hosts: for each a table that hands packets over, and for those of one fault a process that
-takes them.
+"""Manages the NFQUEUE queues that delay or corrupt packets on hosts.
 
-Each queue has a table of its own, and none is removed while packets wait on its host: when a hook goes, the
-kernel drops all that is queued in its namespace (nfqnl_nf_hook_drop). So a queue that is over is first
-silenced, then its process lets its packets go, and the tables go with the last of the host's queues.
+Each queue has its own nftables table, which diverts packets to it. The queues that are started together,
+usually those of one fault, share a worker process.
+
+When a hook is removed, the kernel drops every queued packet in that network namespace (nfqnl_nf_hook_drop).
+No table may therefore be removed while any packet is queued on its host, and a queue is stopped in three
+steps. First its table is emptied ("silenced"). Then its worker releases the packets that it holds. Finally,
+when the host's last queue has stopped, the tables are removed.
 """
 
 from __future__ import annotations
@@ -40,7 +43,12 @@ _ANSWER_TIMEOUT_S: Final = 1.0
 
 @dataclass(frozen=True, slots=True)
 class QueueJob:
-    """What a queue's process does to packets that a rule is about, at one host, in one life of it."""
+    """The work of one queue: to delay or corrupt the packets that match a rule, on one boot of one host.
+
+    Attributes:
+        queue: The queue number.
+        damages: True to corrupt the packets, False to delay them.
+    """
 
     host: WiredHost
     queue: int
@@ -49,7 +57,7 @@ class QueueJob:
 
 
 def jobs(rules: Iterable[Rule], host: WiredHost) -> list[QueueJob]:
-    """Return what the rules want done at one host."""
+    """Return the queue jobs that the rules require on one host."""
     wanted = []
     for rule in rules:
         if host.address not in rule.destinations or set(rule.sources) == {host.address}:
@@ -63,41 +71,53 @@ def jobs(rules: Iterable[Rule], host: WiredHost) -> list[QueueJob]:
 
 @dataclass(frozen=True, slots=True)
 class _Process:
-    """What serves the queues that were started together. handle: a pidfd; places: the jobs' numbers in it."""
+    """A worker process, which serves the queues that were started together.
+
+    Attributes:
+        handle: The worker's pidfd.
+        places: The number by which the worker identifies each job.
+    """
 
     handle: int
     control: socket.socket
     places: Mapping[QueueJob, int]
 
     def tell_over(self, over: Iterable[QueueJob]) -> None:
-        """Have it let the packets of some jobs go."""
+        """Tell the worker to release the packets of these jobs and stop serving them."""
         with suppress(OSError):
             self.control.send(array.array("I", [self.places[job] for job in over]).tobytes())
 
     def wait_until_done(self) -> None:
-        """Wait until it has done what it was told, or is gone."""
+        """Wait until the worker acknowledges ``tell_over``, exits, or times out."""
         with suppress(OSError):
             self.control.recv(16)
 
     def close(self) -> None:
-        """Forget it; what it still serves is over."""
+        """Close the control socket, which makes the worker stop any remaining queues and exit."""
         self.control.close()
         os.close(self.handle)
 
 
 class Queues:
-    """All queues of a lab. by_mac: its hosts have the hardware addresses of ruleset.hardware_address."""
+    """The packet queues of a lab's hosts.
+
+    Args:
+        by_mac: Whether the hosts have the MAC addresses given by ``ruleset.hardware_address``.
+    """
 
     def __init__(self, *, by_mac: bool = False) -> None:
         self._by_mac = by_mac
         self._serving: dict[QueueJob, _Process] = {}
-        self._silenced: dict[WiredHost, list[int]] = {}  # queues whose tables are still there
+        self._silenced: dict[WiredHost, list[int]] = {}  # stopped queues whose tables still exist
         self._used: list[Netlink] = []
 
     def start(self, wanted: Iterable[QueueJob], *, native: bool) -> None:
-        """Start those that are not served; those of hosts that are off are left out.
+        """Start the jobs that are not running yet, skipping those on hosts that are off.
 
-        native: see nft.queue. Raises OSError when the kernel says no.
+        Raises OSError if the kernel rejects a queue or its table.
+
+        Args:
+            native: See ``nft.queue``.
         """
         opened: dict[QueueJob, tuple[Queue, Netlink]] = {}
         for job in wanted:
@@ -121,7 +141,7 @@ class Queues:
         self._close_used()
 
     def stop_all_but(self, wanted: Iterable[QueueJob]) -> None:
-        """Have those that are not wanted let their packets go and end."""
+        """Stop every job that is not in ``wanted``, and release the packets that it holds."""
         keep = set(wanted)
         over = {job: self._serving.pop(job) for job in list(self._serving) if job not in keep}
         if not over:
@@ -143,13 +163,13 @@ class Queues:
         self._close_used()
 
     def dead(self) -> list[QueueJob]:
-        """Return the jobs that are not served although they are not over and their host is on."""
+        """Return the active jobs whose worker has exited although their host is still on."""
         return [job for job, by in self._serving.items() if not is_alive(by.handle) and job.host.is_on]
 
     def _tell(self, host: WiredHost, batch: list[NetlinkMessage]) -> bool:
-        """Tell a host's packet filter something.
+        """Send a batch of messages to a host's packet filter.
 
-        False when the host is off, and with it all that was there.
+        Returns False if the host is off, in which case its tables no longer exist.
         """
         try:
             with self._told(host) as netlink:
@@ -162,16 +182,16 @@ class Queues:
 
     @contextmanager
     def _told(self, host: WiredHost) -> Iterator[Netlink]:
-        """Be in a host's namespace with a socket to its packet filter."""
+        """Enter a host's network namespace and yield a netlink socket to its packet filter."""
         with host.network():
             netlink = Netlink()
             self._used.append(netlink)
             yield netlink
 
     def _close_used(self) -> None:
-        """Close sockets in a child.
+        """Close the used netlink sockets, leaving the final close to a forked child.
 
-        Closing waits until the kernel has freed what was removed, ten ms or more.
+        The final close blocks until the kernel has freed the removed objects, which takes 10 ms or more.
         """
         if self._used and os.fork() == 0:
             run_in_child(lambda: None, [netlink.socket.fileno() for netlink in self._used])
@@ -181,22 +201,22 @@ class Queues:
 
 
 def _start_process(queues: Mapping[QueueJob, Queue]) -> _Process:
-    """Start a process that serves queues."""
+    """Fork a worker process that serves these queues."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     here.settimeout(scaled(_ANSWER_TIMEOUT_S))
-    gc.freeze()  # keeps the collector from touching, and so copying, what is shared with the child
+    gc.freeze()  # stop the garbage collector from touching, and so copying, pages shared with the child
     pid = os.fork()
     if pid == 0:
         keep = {there.fileno(), *(queue.socket.fileno() for queue in queues.values())}
         run_in_child(lambda: _work(queues, there), keep | {job.host.process for job in queues})
     there.close()
     for queue in queues.values():
-        queue.netlink.close()  # the child has it
+        queue.netlink.close()  # the child has its own copy
     return _Process(syscalls.pidfd_open(pid), here, {job: place for place, job in enumerate(queues)})
 
 
 def _work(queues: Mapping[QueueJob, Queue], control: socket.socket) -> None:
-    gc.disable()  # nothing below makes cycles, and a pause would delay packets
+    gc.disable()  # the worker creates no reference cycles, and a collection would delay packets
     syscalls.set_process_name(_PROCESS)
     serve({place: _handler(job, queue) for place, (job, queue) in enumerate(queues.items())}, control)
 

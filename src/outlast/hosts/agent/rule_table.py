@@ -1,7 +1,8 @@
-"""The truth about a lab's rules: holds them, and has them made into what the kernel does.
+"""The authoritative list of a lab's network rules, and the code that applies it to the kernel.
 
-Part of the lab's wires process, so that rules outlive the tool, any other process can heal them, and a host that is
-switched on again meets them again. What the kernel has is always made from all rules at once, never patched.
+The table lives in the lab's wires process. The rules therefore outlive the Outlast command that applied them,
+any other process can heal them, and they apply again when a host is powered back on. The kernel's
+configuration is always computed from the complete set of rules, never from a single change.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ RULES_MAX: Final = 4096
 
 
 class RuleTable(ABC):
-    """Rules by id. Where they are made, and how the hosts that they are about are reached, is a subclass's."""
+    """The active rules, by id. A subclass decides where they are enforced and how hosts are reached."""
 
     def __init__(self, support: KernelSupport) -> None:
         self._rules: dict[int, Rule] = {}
@@ -31,23 +32,23 @@ class RuleTable(ABC):
 
     @abstractmethod
     def _tell_kernel(self) -> None:
-        """Have the kernel do what the rules say."""
+        """Update the kernel's configuration to match the current rules."""
 
     @abstractmethod
     def _died(self) -> set[int]:
-        """Return the rules that are not in force any more although nobody healed them."""
+        """Return the ids of active rules that are no longer enforced because their worker process has exited."""
 
     @abstractmethod
     def _probed(self, addresses: Collection[str]) -> Sequence[ProbedHost]:
-        """Return those hosts that have one of the addresses and are on."""
+        """Return the powered-on hosts that have one of these addresses."""
 
     @abstractmethod
     def _host(self, address: str) -> ProbedHost:
-        """Return a host. Raises ValueError when it was never on."""
+        """Return the host with this address. Raises ValueError if it has never been powered on."""
 
     def serve_on(self, server: RequestServer) -> None:
-        """Answer the requests of the tool's net."""
-        signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # probes and workers are not waited for
+        """Register handlers for the requests that ``AgentNet`` sends."""
+        signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # let the kernel reap probe and worker processes
         server.handlers |= {
             "net_plan": lambda message, _fds, _caller: self._plan(message),
             "net_apply": lambda message, _fds, _caller: self._apply(message),
@@ -63,7 +64,7 @@ class RuleTable(ABC):
     # requests
 
     def _plan(self, message: messages.Message) -> messages.Message:
-        """Give rules ids and say by what they would be made; none comes into force."""
+        """Allocate ids for rules and report which mechanisms would enforce them, without applying them."""
         rules = self._rules_of(message)
         ids = list(range(self._last_id + 1, self._last_id + 1 + len(rules)))
         self._last_id += len(rules)
@@ -95,7 +96,11 @@ class RuleTable(ABC):
         return [Rule.from_document(document) for document in documents]
 
     def _heal(self, message: messages.Message) -> messages.Message:
-        """Remove rules. died: rules whose worker ended early, so that they were not in force all the time."""
+        """Remove rules.
+
+        The reply's ``died`` lists the removed rules whose worker exited early. Those rules were not enforced
+        for the full duration of the fault.
+        """
         wanted = message.get("ids")
         ids = list(self._rules) if not isinstance(wanted, list) else [int(str(rule_id)) for rule_id in wanted]
         gone = [rule_id for rule_id in ids if rule_id in self._rules]
@@ -114,7 +119,7 @@ class RuleTable(ABC):
     # measuring
 
     def _probe(self, message: messages.Message, _fds: list[int], caller: socket.socket) -> None:
-        """Measure in a child, which answers by itself: a lost packet must not keep other requests waiting."""
+        """Run a probe in a child that sends the reply, so that waiting for lost packets blocks no other request."""
         asked = message["links"]
         if not isinstance(asked, list):
             raise ValueError("the net_probe request requires a list of links")
@@ -126,7 +131,7 @@ class RuleTable(ABC):
         probing.in_child(lambda: probing.measure(message, ends), caller, tuple(keep))
 
     def _connections(self, message: messages.Message, _fds: list[int], caller: socket.socket) -> None:
-        """List or break connections, in a child for the same reason."""
+        """List or reset connections in a child, so that other requests are not blocked."""
         wanted = probing.ConnectionsWanted.read(message)
         hosts = self._probed(wanted.addresses)
         keep = tuple(fd for host in hosts for fd in host.handles)

@@ -1,6 +1,8 @@
-"""Rules of a lab whose wires are not ours: held here, made in the hosts, each by its own agent (see own_net.py).
+"""The rule table for labs in which Outlast does not own the bridge, such as Docker labs.
 
-All hosts are told within milliseconds, one after another, where a bridge of ours changes at one packet.
+The rules are stored here, and each host's agent enforces them in its own network namespace (see own_net.py).
+The hosts are updated one after another within a few milliseconds. A change is therefore not atomic, as it is
+on Outlast's own bridge.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ _ANSWER_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class RemoteHost:
-    """A host reached through its agent. See outlast.hosts.agent.probing.ProbedHost."""
+    """A host that is reached through its agent. Implements ``outlast.hosts.agent.probing.ProbedHost``."""
 
     name: str
     address: str
@@ -35,11 +37,11 @@ class RemoteHost:
 
     @property
     def handles(self) -> tuple[int, ...]:
-        """None: each question has a connection of its own."""
+        """Always empty, because each request opens its own connection."""
         return ()
 
     def ask(self, message: messages.Message) -> tuple[messages.Message, list[int]]:
-        """Ask its agent. Raises OSError: ESRCH when the host is off."""
+        """Send a request to the host's agent. Raises OSError, with errno ESRCH if the host is off."""
         try:
             return messages.exchange(self.agent, message, _ANSWER_TIMEOUT_S)
         except OSError as error:
@@ -48,31 +50,31 @@ class RemoteHost:
             raise
 
     def open_receiver(self, port: int, *, stream: bool) -> tuple[socket.socket, bool]:
-        """Return a socket of its network that others can send to."""
+        """Return a receiver socket in the host's network namespace, and whether ``port`` was free."""
         reply, fds = self.ask({"op": "own_socket", "port": port, "stream": stream, "receives": True})
         return socket.socket(fileno=fds[0]), bool(reply["is_free"])
 
     def open_sender(self, port: int, *, stream: bool) -> socket.socket:
-        """Return a socket of its network to send from."""
+        """Return a sender socket in the host's network namespace."""
         _reply, fds = self.ask({"op": "own_socket", "port": port, "stream": stream, "receives": False})
         return socket.socket(fileno=fds[0])
 
     def checksum_errors(self) -> int:
-        """Return how many packets its kernel has dropped for a wrong checksum."""
+        """Return the number of UDP datagrams that the host has dropped because of a bad checksum."""
         return int(str(self.ask({"op": "own_errors"})[0]["count"]))
 
     def addresses_in_use(self) -> set[str]:
-        """Return its address: a container takes no other."""
+        """Return only the host's own address, because a container never holds a virtual IP."""
         return {self.address}
 
     def connections(self, wanted: ConnectionsWanted) -> list[str]:
-        """Return those of its connections that are wanted."""
+        """Return the host's matching connections, resetting them if ``wanted.breaks`` is set."""
         connections = self.ask({"op": "own_connections", **wanted.to_message()})[0]["connections"]
         return [str(connection) for connection in connections] if isinstance(connections, list) else []
 
 
 class SpreadRules(RuleTable):
-    """Serve as the wires of the lab in folder."""
+    """The wires process of the lab in ``folder``. It sends each host the rules that involve that host."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -94,14 +96,14 @@ class SpreadRules(RuleTable):
         os._exit(1)
 
     def _attach(self, name: str, address: str) -> messages.Message:
-        """Take note that a host has been switched on, and put it under the rules that are in force."""
+        """Register a host that has been powered on, and apply the active rules to it."""
         self._hosts[address] = RemoteHost(name, address, self._folder / "hosts" / name / INIT_SOCKET)
         self._told.pop(address, None)
         self._tell_kernel()
         return {}
 
     def _link(self, address: str, up: bool) -> messages.Message:
-        """Plug a host's cable in or out."""
+        """Connect or disconnect a host's network link. The reply's ``found`` is false if the host is off."""
         try:
             self._host(address).ask({"op": "own_cable", "plugged": up})
         except (OSError, ValueError) as error:
@@ -126,7 +128,7 @@ class SpreadRules(RuleTable):
             except OSError as error:
                 if error.errno != errno.ESRCH:
                     raise
-                self._told.pop(address, None)  # off, and with it all that it was told
+                self._told.pop(address, None)  # the host is off, so its rules are gone
 
     def _died(self) -> set[int]:
         died: set[int] = set()

@@ -1,4 +1,4 @@
-"""A host as the wires process knows it: how to tell whether it is on, and how to get into its network namespace."""
+"""The wires process's handle on a host, used to check whether it is on and to enter its network namespace."""
 
 from __future__ import annotations
 
@@ -13,16 +13,20 @@ from outlast.hosts.agent import probing, syscalls
 from outlast.net import probe
 
 SEGMENTS_MAX: Final = 65535
-"""How many segments a device bundles unless told otherwise."""
+"""The default maximum number of segments that a device combines into one GSO packet."""
 
 
 @dataclass(frozen=True, slots=True)
 class WiredHost:
-    """A host that has been wired.
+    """A host that has been connected to the lab's network.
 
-    life: how many hosts have been wired by then, which tells one life of a host from its next. process: its
-    init as a pidfd, which holds no namespace alive. port: its device on the bridge; cable: the index of the
-    other end, its eth0.
+    Attributes:
+        life: A counter that increases whenever any host is connected. It distinguishes one boot of a host
+            from the next.
+        process: A pidfd of the host's init. Unlike a namespace descriptor, it does not keep the namespace
+            alive.
+        port: The name of the host's port on the bridge.
+        cable: The device index of the other end of the veth pair, which is the host's eth0.
     """
 
     life: int
@@ -34,42 +38,42 @@ class WiredHost:
 
     @property
     def is_on(self) -> bool:
-        """Whether its init lives."""
+        """Whether the host's init is running."""
         return is_alive(self.process)
 
     @property
     def handles(self) -> tuple[int, ...]:
-        """The descriptors by which it is reached."""
+        """The file descriptors that a forked child must keep open to reach the host."""
         return (self.process,)
 
     def open_receiver(self, port: int, *, stream: bool) -> tuple[socket.socket, bool]:
-        """Return a socket of its network that others can send to; see outlast.hosts.agent.probing."""
+        """Return a receiver socket in the host's network namespace, and whether ``port`` was free."""
         with self.network():
             return probing.open_receiver(self.address, port, stream=stream)
 
     def open_sender(self, port: int, *, stream: bool) -> socket.socket:
-        """Return a socket of its network to send from."""
+        """Return a sender socket in the host's network namespace."""
         with self.network():
             return probing.open_sender(self.address, port, stream=stream)
 
     def checksum_errors(self) -> int:
-        """Return how many packets its kernel has dropped for a wrong checksum."""
+        """Return the number of UDP datagrams that the host has dropped because of a bad checksum."""
         with self.network():
             return probe.checksum_errors()
 
     def addresses_in_use(self) -> set[str]:
-        """Return the addresses at which it has connections."""
+        """Return the host's addresses that have connections, including any virtual IP that it holds."""
         with self.network():
             return probing.own_addresses_in_use()
 
     def connections(self, wanted: probing.ConnectionsWanted) -> list[str]:
-        """Return those of its connections that are wanted."""
+        """Return the host's matching connections, resetting them if ``wanted.breaks`` is set."""
         with self.network():
             return probing.own_connections(wanted)
 
     @contextmanager
     def network(self) -> Iterator[None]:
-        """Be in its network namespace for a while. Raises OSError (ESRCH) when it is off."""
+        """Run the ``with`` block in the host's network namespace. Raises OSError (ESRCH) if the host is off."""
         now = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         try:
             try:
@@ -85,7 +89,7 @@ class WiredHost:
 
 
 def is_alive(process: int) -> bool:
-    """Whether the process behind a pidfd lives."""
+    """Return whether the process that a pidfd refers to still exists."""
     try:
         syscalls.pidfd_send_signal(process, 0)
     except ProcessLookupError:
