@@ -2,5 +2,9 @@
 
     programs ──▶ request_client ──▶ Unix socket ──▶ request_server ──▶ serve (on the host)
 
-`serve` starts, signals and reaps programs. `gate` forwards connections into a lab. The runtime starts the agent.
+The runtime starts the agent. The agent (`serve`) is process 1, or "init", of its host, and it starts, signals
+and reaps programs. A lab also has an agent of its own, with two helper processes:
+
+- The gate (`gate`) is a port forwarder, which connects clients on the machine to addresses in the lab.
+- The wires process (`rule_table`) manages the lab's network and holds the rules of network faults.
 """

@@ -1,9 +1,9 @@
-"""Calls a Python function as a program of its own.
+"""Runs a Python function in a new interpreter.
 
     python -m outlast.hosts.agent.call_function NAME FUNCTION ARGUMENT…
 
-What a host's init otherwise does in a fork of itself, for hosts whose programs must be started anew because the
-dynamic loader has something to do for them (a clock of their own).
+A host's init normally calls such a function in a fork of itself. On a host that has its own clock, the
+program must be executed afresh instead, so that the dynamic loader preloads the clock library.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Where the kernel's control groups are, and which of them a process is in.
+"""Finds the cgroup mounts, and the control group that a process belongs to.
 
-Two faults need them: a disk's pace and a limit of memory. Source: cgroups(7), proc_pid_mountinfo(5).
+Disk throttling and memory limits use this module. Sources: cgroups(7), proc_pid_mountinfo(5).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ MOUNTS: Final = Path("/proc/self/mountinfo")
 
 
 def mounted(controller: str, mounts: Path = MOUNTS) -> tuple[Path, str] | None:
-    """Return where a controller of version 1 is mounted, and which group is the top there; None: it is not."""
+    """Return the mount point of a cgroup v1 controller and the group at its root, or None if it is not mounted."""
     return next(
         (
             (place, top)
@@ -28,14 +28,17 @@ def mounted(controller: str, mounts: Path = MOUNTS) -> tuple[Path, str] | None:
 
 
 def mounted_v2(mounts: Path = MOUNTS) -> tuple[Path, str] | None:
-    """Return where version 2 is mounted, and which group is the top there; None: it is not."""
+    """Return the mount point of cgroup v2 and the group at its root, or None if it is not mounted."""
     return next(((place, top) for kind, _options, place, top in _mounts(mounts) if kind == V2), None)
 
 
 def group_of(pid: int | str, controller: str, mounts: Path = MOUNTS) -> Path | None:
-    """Return the folder of the group that a process is in; None when it has ended or its group is not to be seen.
+    """Return the directory of a process's control group.
 
-    controller: of version 1; "" for version 2.
+    Returns None if the process has exited, or if its group is not visible under the cgroup mount.
+
+    Args:
+        controller: The name of a cgroup v1 controller, or "" for cgroup v2.
     """
     mounted_at = mounted(controller, mounts) if controller else mounted_v2(mounts)
     if mounted_at is None:
@@ -54,7 +57,7 @@ def group_of(pid: int | str, controller: str, mounts: Path = MOUNTS) -> Path | N
 
 
 def _mounts(mounts: Path) -> Iterator[tuple[str, list[str], Path, str]]:
-    """Yield kind, options, place and top group of each mount."""
+    """Yield the file system type, options, mount point and root path of each mount."""
     for line in mounts.read_text().splitlines():
         before, _, rest = line.partition(" - ")
         kind, _source, options = rest.split(" ", 2)

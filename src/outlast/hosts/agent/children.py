@@ -1,4 +1,4 @@
-"""Children of the wires process: forked, busy with one thing, and gone."""
+"""Runs a single task in a forked child of the process that manages network rules."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _FILES_MAX: Final = 65536
 
 
 def run_in_child(work: Callable[[], None], keep: Iterable[int]) -> NoReturn:
-    """In a forked child: close every descriptor but 0 to 2 and keep, work, and end."""
+    """In a forked child, close all descriptors except 0 to 2 and ``keep``, call ``work``, and exit."""
     try:
         low = 3
         for fd in sorted(set(keep)):
@@ -21,7 +21,7 @@ def run_in_child(work: Callable[[], None], keep: Iterable[int]) -> NoReturn:
         work()
     except SystemExit:
         pass
-    except BaseException:  # noqa: BLE001 - the child must end here, whatever happened
+    except BaseException:  # noqa: BLE001 - the child must exit here, whatever happened
         traceback.print_exc()
     finally:
         os._exit(0)

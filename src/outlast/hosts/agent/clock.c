@@ -1,7 +1,8 @@
-/* Gives a program a wall clock of its own: the machine's, moved by what a shared page says.
+/* Gives a program its own wall clock: the machine's time plus an offset that is read from a shared page.
  *
- * Loaded by LD_PRELOAD. OUTLAST_CLOCK names the file of the page, which clocks.py writes. Monotonic clocks and
- * sleeping are left alone. The page holds two slots and which of them counts, so that a reader never waits for a writer.
+ * The library is loaded with LD_PRELOAD. OUTLAST_CLOCK names the file that backs the page, which clocks.py
+ * writes. Monotonic clocks and sleeps are unaffected. The page holds two slots and the index of the current
+ * one, so that a reader never waits for a writer.
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -24,7 +25,7 @@ static int (*machine)(clockid_t, struct timespec *);
 __attribute__((constructor)) static void load(void)
 {
     const char *path = getenv("OUTLAST_CLOCK");
-    int fd = open(path ? path : "/etc/outlast/clock", O_RDONLY | O_CLOEXEC); /* the latter on a sealed host */
+    int fd = open(path ? path : "/etc/outlast/clock", O_RDONLY | O_CLOEXEC); /* sealed hosts use the default */
     machine = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
     if (fd < 0)
         return;

@@ -1,11 +1,14 @@
-"""Wall clocks of a host's own, for programs that ask the C library for the time.
+"""Per-host wall clocks, for programs that get the time from the C library.
 
-Linux has namespaces for the monotonic and the boot-time clock and none for the wall clock (time_namespaces(7)). So
-programs of such a host are started with a few lines of our own in the C library's place (``clock.c``, compiled once a
-machine), which add to the machine's time what a page in the host's folder says. A program that asks the kernel itself,
-as Go's do, keeps the machine's time. Monotonic time and sleeping are left alone, as when an administrator or NTP sets
-a clock. libfaketime does this and more, and by that breaks Python's ``time.sleep``, which sleeps until a monotonic
-time: Patroni died of it.
+Linux has namespaces for the monotonic and boot-time clocks, but not for the wall clock (time_namespaces(7)).
+Programs on a host with its own clock are therefore started with a small LD_PRELOAD library (``clock.c``,
+compiled once per machine). The library adds an offset to the machine's time, which it reads from a
+memory-mapped file in the host's directory. Programs that bypass the C library, as Go programs do, still see
+the machine's time.
+
+Monotonic time and sleeps are unaffected, just as when an administrator or NTP sets a clock. libfaketime is
+not used because it does more than this, and so breaks Python's ``time.sleep``, which sleeps until a monotonic
+deadline. That crashes Patroni.
 """
 
 from __future__ import annotations
@@ -28,12 +31,13 @@ FILE: Final = "clock"
 SOURCE: Final = Path(__file__).with_name("clock.c")
 COMPILE_TIMEOUT_S: Final = 30.0
 _WHICH: Final = struct.Struct("=q")
-_SLOT: Final = struct.Struct("=qqd")  # offset, since when it drifts (monotonic), gain per second; nanoseconds
+# A slot holds the offset (ns), the monotonic time at which the drift began (ns), and the drift per second.
+_SLOT: Final = struct.Struct("=qqd")
 _SIZE: Final = _WHICH.size + 2 * _SLOT.size
 
 
 def library() -> Path:
-    """Return the compiled library, made when it is not there yet. Raises HostError saying why it can't be made."""
+    """Return the path of the clock library, compiling it if it is not cached. Raises HostError if that fails."""
     place = cache_folder() / f"clock-{hashlib.sha256(SOURCE.read_bytes()).hexdigest()[:16]}.so"
     if place.exists():
         return place
@@ -59,7 +63,7 @@ def library() -> Path:
 
 
 def unavailable() -> str | None:
-    """Return why hosts of this machine can't have clocks of their own, None when they can."""
+    """Return the reason why hosts on this machine cannot have their own clocks, or None if they can."""
     try:
         library()
     except HostError as error:
@@ -68,38 +72,38 @@ def unavailable() -> str | None:
 
 
 class HostClock:
-    """The clock of the host whose files are in folder. See outlast.hosts.base.Clock."""
+    """The clock of the host whose directory is ``folder``. Implements ``outlast.hosts.base.Clock``."""
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE
 
     @classmethod
     def make(cls, folder: Path) -> None:
-        """Give a host a clock that shows the machine's time, before its first program starts."""
+        """Create a clock with no offset for a host. Call this before the host's first program starts."""
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         (folder / FILE).write_bytes(bytes(_SIZE))
 
     @property
     def exists(self) -> bool:
-        """Whether this host has one."""
+        """Whether the host has its own clock."""
         return self._file.exists()
 
     @property
     def offset_s(self) -> float:
-        """How far it is ahead of the machine's now."""
+        """The number of seconds by which this clock is currently ahead of the machine's."""
         page = self._file.read_bytes()
         (which,) = _WHICH.unpack_from(page)
         offset_ns, since_ns, gain = _SLOT.unpack_from(page, _WHICH.size + which * _SLOT.size)
         return float(offset_ns + (time.monotonic_ns() - since_ns) * gain) / 1e9
 
     def set(self, offset_s: float, pace: float = 1.0) -> None:
-        """Move it at once; from then on it gains pace - 1 seconds each second."""
+        """Step the clock to an offset from the machine's, then let it drift by ``pace - 1`` seconds per second."""
         with self._file.open("r+b") as file, mmap.mmap(file.fileno(), _SIZE) as page:
             other = 1 - _WHICH.unpack_from(page)[0]
             slot = (round(offset_s * 1e9), time.monotonic_ns(), pace - 1)
             _SLOT.pack_into(page, _WHICH.size + other * _SLOT.size, *slot)
-            _WHICH.pack_into(page, 0, other)  # readers see the slot whole, or the one before
+            _WHICH.pack_into(page, 0, other)  # switch slots last, so readers never see a half-written one
 
     def environment(self) -> dict[str, str]:
-        """Return what makes a program follow this clock."""
+        """Return the environment variables that make a program use this clock."""
         return {"LD_PRELOAD": str(library()), "OUTLAST_CLOCK": str(self._file)}

@@ -1,7 +1,8 @@
-"""Notice when a program that must keep running exits.
+"""Detects the unexpected exit of a program that must keep running.
 
-Inside ``watching()``, every program that a host spawns is watched, whichever task spawns it. A program is no longer
-watched once Outlast signals it to end, or spawns another of its name on its host. Outside, nothing is watched.
+Inside ``watching()``, every program that a host spawns is watched, including those spawned by child tasks. A
+program stops being watched when Outlast signals it to terminate, or spawns another program with the same name
+on the same host. Outside ``watching()``, nothing is watched.
 """
 
 from __future__ import annotations
@@ -19,7 +20,12 @@ from outlast.hosts.base import Host
 
 @dataclass(frozen=True, slots=True)
 class WatchedProgram:
-    """A running program. pid: in its host's namespace; log: the file that takes its output."""
+    """A running program.
+
+    Attributes:
+        pid: The process id in the host's pid namespace.
+        log: The file that receives the program's output.
+    """
 
     host: Host
     name: str
@@ -32,12 +38,12 @@ class ExitWatch:
 
     def __init__(self) -> None:
         self.programs: dict[tuple[str, str], WatchedProgram] = {}
-        """By host name and program name."""
+        """The watched programs, keyed by host name and program name."""
 
     async def first_exit(self) -> tuple[WatchedProgram, int] | None:
-        """Return a program that has exited and its exit status, None while all run.
+        """Return a watched program that has exited and its exit status, or None if all are still running.
 
-        Raises HostError when a host that should be on has ended.
+        Raises HostError if the agent of a host that should be on has died.
         """
         for host in {program.host.name: program.host for program in self.programs.values()}.values():
             if not host.is_on:

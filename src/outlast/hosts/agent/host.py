@@ -1,4 +1,4 @@
-"""A host as its agent shows it; a runtime adds its power switch, its cable and its disk."""
+"""The base class for hosts that are controlled through an agent. Each runtime adds power, link and disk control."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _ENDING: Final = (signals.SIGTERM, signals.SIGINT, signals.SIGQUIT, signals.SIGK
 
 
 class AgentHost(Programs):
-    """One host whose agent serves in its folder. By itself it is what a program on the host sees of it."""
+    """A host whose agent listens on a socket in the host's directory.
+
+    Programs that run inside a host use this class directly. It cannot change the power state or network link.
+    """
 
     image: str | None = None
 
@@ -30,27 +33,27 @@ class AgentHost(Programs):
 
     @property
     def disk(self) -> Disk | None:
-        """The disk that holds its files, None when that is the machine's."""
+        """The dedicated disk that holds the host's files, or None if they are on the machine's disk."""
         return None
 
     @property
     def memory(self) -> HostMemory | None:
-        """What gives some of its programs a limit of memory, None where nothing can."""
+        """The controller of memory limits for the host's programs, or None if limits are unsupported."""
         return HostMemory(self.lab_folder, self) if memory.unavailable() is None else None
 
     @property
     def clock(self) -> HostClock | None:
-        """The wall clock that its programs follow, None when that is the machine's."""
+        """The host's own wall clock, or None if its programs use the machine's clock."""
         clock = HostClock(self.folder)
         return clock if clock.exists else None
 
     @property
     def is_on(self) -> bool:
-        """Whether power_on was the last of the two to succeed."""
+        """Whether the host is on, as last recorded by this object. The host itself is not queried."""
         return self._is_on
 
     async def spawn(self, program: Program) -> HostProcess:
-        """Start a program that outlives the tool. During a bring-up, its exit is an error."""
+        """Start a program that outlives this process. While the lab is starting up, its exit counts as an error."""
         process = await super().spawn(program)
         exit_watch.watch(
             exit_watch.WatchedProgram(self, program.name, process.pid, self.folder / program.log)
@@ -65,21 +68,21 @@ class AgentHost(Programs):
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Send a signal by program name or pid; returns the pids that took it."""
+        """Signal processes by program name or pid, and return the pids that received the signal."""
         if number in _ENDING:
             exit_watch.unwatch(self, name, pids)
         return await super().signal(number, name=name, pids=pids, tree=tree)
 
     async def power_on(self) -> None:
-        """Start the host again, with its files and address; no program runs."""
+        """Power the host on with the same files and address as before. This starts no programs."""
         raise self._no_switch()
 
     async def power_off(self) -> None:
-        """Cut the cable, then end everything on the host at once; returns when all of it is gone."""
+        """Disconnect the host, kill all its processes at once, and wait until they are gone."""
         raise self._no_switch()
 
     async def plug(self, plugged: bool) -> None:
-        """Plug the cable in, or pull it: packets vanish, and no process hears of it."""
+        """Connect or disconnect the host's network link. While it is disconnected, packets are silently dropped."""
         raise self._no_switch()
 
     def _no_switch(self) -> HostError:

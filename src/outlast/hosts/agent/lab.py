@@ -1,6 +1,7 @@
-"""A lab whose hosts are agents: what is written down of it, its published ports, and the way into it.
+"""The base class for labs whose hosts run agents. It manages saved state, published ports and connections.
 
-Its own agent and its gate serve in the lab's folder; what they run in, and what its hosts are, is for a runtime to say.
+The lab's own agent and its gate (port forwarder) listen on sockets in the lab's directory. Each runtime
+decides where those processes run and how hosts are implemented.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ H = TypeVar("H", bound=AgentHost)
 
 
 class SavedLab(TypedDict):
-    """What lab.json holds."""
+    """The contents of lab.json."""
 
     runtime: str
     subnet: str
@@ -53,7 +54,11 @@ class SavedLab(TypedDict):
 
 
 class AgentLab(ABC, Generic[H]):
-    """One lab. runtime: what made it, for those who find it again."""
+    """A lab whose hosts are controlled through agents.
+
+    Attributes:
+        runtime: The name of the runtime that created the lab. It is saved so that the lab can be reopened.
+    """
 
     runtime: str
 
@@ -64,7 +69,7 @@ class AgentLab(ABC, Generic[H]):
         self._hosts: dict[str, H] = {}
         self.published: dict[str, PublishedPort] = {}
         self.ports_if_free: frozenset[str] = frozenset()
-        """Names that are published at a free port while the wanted one is in use."""
+        """The names of published ports that fall back to a free port if the requested one is in use."""
         self.is_released = False
 
     @property
@@ -74,19 +79,19 @@ class AgentLab(ABC, Generic[H]):
 
     @abstractmethod
     def _host(self, name: str, address: str, *, is_on: bool) -> H:
-        """Return a host of this lab as an object; makes nothing."""
+        """Construct the object that represents a host, without creating or starting anything."""
 
     @abstractmethod
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts can't have something, None when they can."""
+        """Return the reason why the lab's hosts lack an ability, or None if they have it."""
 
     @property
     @abstractmethod
     def is_running(self) -> bool:
-        """Whether the lab's own agent lives."""
+        """Whether the lab's own agent is running."""
 
     def _read(self, saved: SavedLab, on: frozenset[str]) -> None:
-        """Take in what was written down. on: the hosts that are on."""
+        """Restore this object from the saved state. ``on`` holds the names of the hosts that are powered on."""
         for host in saved["hosts"]:
             name = host["name"]
             self._hosts[name] = self._host(name, host["address"], is_on=name in on)
@@ -94,19 +99,20 @@ class AgentLab(ABC, Generic[H]):
         self.published = {port["name"]: PublishedPort(**port) for port in saved["published"]}
 
     async def release(self) -> None:
-        """Let the lab outlive this process; it stays until it is destroyed."""
+        """Let the lab outlive this process. It then runs until it is destroyed."""
         await ask(self.folder / INIT_SOCKET, {"op": "release"})
         self.is_released = True
         self._record(lambda saved: saved.update({"released": True}))
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Run a program of the lab's own, on no host, to its end; it sees all of the lab's files."""
+        """Run a program outside any host, with access to all the lab's files, and wait for it."""
         return await Programs(self.folder, self.name).run(program, timeout_s=timeout_s, stdin=stdin)
 
     async def add_host(self, name: str, address: str, *, power: bool = True) -> H:
-        """Make a host and its folder, and switch it on unless told not to.
+        """Create a host and its directory, and power it on unless ``power`` is false.
 
-        Raises HostError for a name in use (EEXIST), or an address (EADDRINUSE): another process may have been first.
+        Raises HostError if the name (errno EEXIST) or the address (errno EADDRINUSE) is in use. That can
+        happen when another process adds a host at the same time.
         """
 
         def add(saved: SavedLab) -> None:
@@ -128,7 +134,7 @@ class AgentLab(ABC, Generic[H]):
         return host
 
     async def remove_host(self, name: str) -> None:
-        """Switch a host off, take its published ports back and delete its files."""
+        """Power a host off, release its published ports and delete its files."""
         host = self._hosts[name]
         if host.is_on:
             await host.power_off()
@@ -141,11 +147,14 @@ class AgentLab(ABC, Generic[H]):
         await asyncio.to_thread(shutil.rmtree, host.folder, True)
 
     async def preload(self, modules: Sequence[str]) -> None:
-        """Import Python modules in the lab's init, for all hosts that are switched on later."""
+        """Import Python modules in the lab's init, so that hosts that are powered on later inherit them."""
         await ask(self.folder / INIT_SOCKET, {"op": "preload", "modules": list(modules)})
 
     async def publish(self, name: str, address: str, target_port: int, port: int | None) -> PublishedPort:
-        """Make address:target_port of the lab reachable at 127.0.0.1, at port or at a free one."""
+        """Forward a port on 127.0.0.1 to ``address:target_port`` in the lab.
+
+        If ``port`` is None, use a free one.
+        """
         with bind_port(name, port, else_free=name in self.ports_if_free) as listener:
             listener.listen(512)
             await ask(
@@ -156,7 +165,7 @@ class AgentLab(ABC, Generic[H]):
             return self._keep_published(PublishedPort(name, listener.getsockname()[1], address, target_port))
 
     def _keep_published(self, published: PublishedPort) -> PublishedPort:
-        """Write down that a port is published."""
+        """Record a published port in this object and in the saved state."""
         name = published.name
         self.published[name] = published
 
@@ -168,7 +177,7 @@ class AgentLab(ABC, Generic[H]):
         return published
 
     async def unpublish(self, name: str) -> None:
-        """Take a published port back."""
+        """Stop forwarding a published port."""
         await ask(self.folder / GATE_SOCKET, {"op": "unpublish", "name": name})
         self.published.pop(name, None)
         self._record(
@@ -178,9 +187,11 @@ class AgentLab(ABC, Generic[H]):
         )
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
-        """Return a non-blocking TCP connection to an address of the lab.
+        """Open a non-blocking TCP connection to an address in the lab.
 
-        Raises the OSError that connecting raised inside the lab, ConnectionError when the lab itself does not answer.
+        Raises:
+            OSError: The connection attempt failed inside the lab. The errno is preserved.
+            ConnectionError: The lab's gate did not reply to the request.
         """
         channel = RequestClient(self.folder / GATE_SOCKET)
         try:
@@ -206,7 +217,7 @@ class AgentLab(ABC, Generic[H]):
             await asyncio.sleep(0.005)
 
     def _record(self, change: Callable[[SavedLab], None]) -> None:
-        """Change what is written down of the lab. Other processes change it too, so it is read again first."""
+        """Apply a change to lab.json. Other processes write to it too, so it is reread under a lock first."""
         with (self.folder / LOCK_NAME).open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             path = self.folder / STATE_NAME
@@ -226,7 +237,7 @@ class AgentLab(ABC, Generic[H]):
 
 
 def saved_lab(folder: Path) -> SavedLab:
-    """Return what is written down of the lab in folder. Raises HostError when nothing is."""
+    """Return the saved state of the lab in ``folder``. Raises HostError if it is missing or unreadable."""
     try:
         saved: SavedLab = json.loads((folder / STATE_NAME).read_text())
     except (OSError, ValueError) as error:
@@ -243,21 +254,25 @@ def _answers(path: Path) -> bool:
 
 
 def remove_tree(folder: Path) -> None:
-    """Remove a folder whose files no living process holds; a second ``down`` may be removing them too."""
+    """Delete a directory tree that no running process uses.
+
+    Files that disappear meanwhile are ignored, because a second ``down`` may be deleting the same tree.
+    """
 
     def passed_over(_call: object, _path: object, info: tuple[object, BaseException, object]) -> None:
         if not isinstance(info[1], FileNotFoundError):
             raise info[1]
 
-    with contextlib.suppress(OSError):  # rmtree meets the same error, and raises it
+    with contextlib.suppress(OSError):  # rmtree will hit the same error and raise it
         _unlink_files(folder)
     shutil.rmtree(folder, onerror=passed_over)
 
 
 def _unlink_files(folder: Path) -> None:
-    """Unlink the files below a folder, many at once. Symbolic links are not followed.
+    """Delete the files under a directory in parallel, without following symbolic links.
 
-    A lab has thousands of small files, and on a disk mounted with ``discard`` each unlink can wait for the device.
+    A lab has thousands of small files, and on a disk mounted with ``discard`` each unlink can wait for the
+    device.
     """
 
     def unlink(directory: int, names: list[str]) -> None:

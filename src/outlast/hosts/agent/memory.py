@@ -1,8 +1,11 @@
-"""A limit of memory for some programs of a host: a control group of their own; the kernel kills once it is full.
+"""Limits the memory of selected programs on a host, by moving them into a control group of their own.
 
-The group lies below the one that the programs are in, so what bounds the lab goes on to bound them; in version 2 it
-lies below the nearest group that may pass memory on. Where it is, and where the programs came from, is written into the
-lab's folder before it is made. Sources: Linux, Documentation/admin-guide/cgroup-v1/memory.rst and cgroup-v2.rst.
+The kernel's OOM killer acts when the group reaches its limit. In cgroup v1 the group is created under the one
+that the programs are in, so any limits on the lab still apply to them. In cgroup v2 it is created under the
+nearest group that enables the memory controller for its children.
+
+The paths of the new group and of the programs' original group are recorded in the lab's directory before the
+group is created. Sources: Linux, Documentation/admin-guide/cgroup-v1/memory.rst and cgroup-v2.rst.
 """
 
 from __future__ import annotations
@@ -34,8 +37,13 @@ LOOK_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Interface:
-    """What one version of control groups calls things. swap: a limit file that not every kernel has, and its value
-    for a limit of n bytes with no swap at all; kills: the file with the count of kills."""
+    """The names of the memory controller's files in one cgroup version.
+
+    Attributes:
+        limit: The file that sets the memory limit.
+        swap: The file that sets the swap limit. Not every kernel has it.
+        kills: The file that contains the number of OOM kills.
+    """
 
     version: int
     limit: str
@@ -43,7 +51,10 @@ class Interface:
     kills: str
 
     def swap_bytes(self, limit_bytes: int) -> int:
-        """Version 1 counts memory and swap together there, version 2 swap alone."""
+        """Return the value for the ``swap`` file that allows no swap at all.
+
+        In cgroup v1 that file limits memory and swap together, and in v2 it limits swap alone.
+        """
         return limit_bytes if self.version == 1 else 0
 
 
@@ -52,7 +63,10 @@ V2: Final = Interface(2, "memory.max", "memory.swap.max", "memory.events")
 
 
 def parent_for(pid: int | str) -> tuple[Path, Interface] | None:
-    """Return below which group a limited one can be made for a process, and how; None when there is none."""
+    """Return the group under which a limited group can be created for a process, and its cgroup interface.
+
+    Returns None if there is no such group.
+    """
     if (group := cgroups.group_of(pid, CONTROLLER)) is not None:
         return group, V1
     group, mount = cgroups.group_of(pid, ""), cgroups.mounted_v2()
@@ -65,7 +79,7 @@ def parent_for(pid: int | str) -> tuple[Path, Interface] | None:
 
 
 def unavailable() -> str | None:
-    """Return why this user or kernel can't limit memory so, None when it can."""
+    """Return the reason why this user or kernel cannot limit memory, or None if it can."""
     parent = parent_for("self")
     if parent is None:
         return "no cgroup memory controller (v1 or v2) is available to this process"
@@ -73,28 +87,35 @@ def unavailable() -> str | None:
 
 
 def means() -> str:
-    """Say by what a limit would be held here."""
+    """Describe the mechanism that limits memory on this machine, or return "" if there is none."""
     parent = parent_for("self")
     return "" if parent is None else f"{parent[1].limit} (cgroup version {parent[1].version})"
 
 
 class Limited:
-    """The limited group of one host. record: the file that says where it is, below the lab's folder."""
+    """The memory-limited control group of one host.
+
+    Args:
+        record: The file in the lab's directory that records the group's location.
+    """
 
     def __init__(self, record: Path) -> None:
         self._record = record
 
     @property
     def group(self) -> Path | None:
-        """The control group, None when nothing is limited."""
+        """The control group's directory, or None if no limit is set."""
         read = self._read()
         return None if read is None else read[0]
 
     def limit(self, pids: Sequence[int], limit_bytes: int) -> None:
-        """Let processes, by their pids on the machine, take so much more together, and whatever they start.
+        """Limit the additional memory that these processes and their future children may allocate in total.
 
-        What they hold already stays on the account of the group they were in. Called again it takes in more of them.
-        Raises HostError.
+        Memory that they have already allocated stays charged to their previous group. A later call adds more
+        processes to the same group, and sets its limit again. Raises HostError.
+
+        Args:
+            pids: Process ids on the machine, not in the host's pid namespace.
         """
         group, _back, interface = self._read() or self._chosen(pids)
         try:
@@ -110,7 +131,7 @@ class Limited:
 
     @property
     def kills(self) -> int | None:
-        """How many of its processes the kernel has killed; None when nothing is limited."""
+        """The number of the group's processes that the OOM killer has killed, or None if no limit is set."""
         read = self._read()
         if read is None:
             return None
@@ -122,7 +143,7 @@ class Limited:
         return next((int(line.split()[1]) for line in lines if line.startswith("oom_kill ")), None)
 
     def free(self) -> None:
-        """Put the processes back where they were and remove the group; safe to call again. Raises HostError."""
+        """Move the processes back to their original group and remove this one. Safe to repeat. Raises HostError."""
         read = self._read()
         if read is None:
             return
@@ -143,7 +164,7 @@ class Limited:
         self._record.unlink(missing_ok=True)
 
     def _chosen(self, pids: Sequence[int]) -> tuple[Path, Path, Interface]:
-        """Decide where the group will be and write it down."""
+        """Choose and record the new group's path. Return it, the processes' original group and the interface."""
         parent = parent_for(pids[0]) if pids else None
         back = None
         if parent is not None:
@@ -153,7 +174,7 @@ class Limited:
                 f"cannot limit the memory of {self._record.stem}: {unavailable() or 'its processes have exited'}"
             )
         lab_folder = self._record.parent.parent
-        # Labs of the same name may be in several state folders.
+        # Labs in different state directories can have the same name, so add a checksum of the lab's path.
         name = f"outlast-{lab_folder.name}-{self._record.stem}-{zlib.crc32(bytes(lab_folder)):08x}"
         self._record.parent.mkdir(exist_ok=True, mode=0o700)
         write_atomic(self._record, json.dumps([str(parent[0] / name), str(back), parent[1].version]))
@@ -168,37 +189,40 @@ class Limited:
 
 
 class HostMemory:
-    """The memory of programs of one host. See outlast.hosts.base.Memory."""
+    """The memory limit for programs on one host. Implements ``outlast.hosts.base.Memory``."""
 
     def __init__(self, lab_folder: Path, host: Programs) -> None:
         self._host = host
         self._limited = Limited(lab_folder / FOLDER / f"{host.name}.json")
 
     async def limit(self, pids: Sequence[int], limit_bytes: int) -> None:
-        """Let programs, and whatever they start, take so many bytes more together. Raises HostError."""
+        """Limit the additional memory that these processes and their future children may use. Raises HostError."""
         asked = Program("readlink", ["readlink", "/proc/self/ns/pid"], "log/fault.log")
         done = await self._host.run(asked, timeout_s=LOOK_TIMEOUT_S)
         self._limited.limit(_on_machine(done.stdout.strip(), pids), limit_bytes)
 
     @property
     def kills(self) -> int | None:
-        """How many of them the kernel has killed for want of memory; None when nothing is limited."""
+        """The number of limited processes that the OOM killer has killed, or None if no limit is set."""
         return self._limited.kills
 
     @property
     def means(self) -> str:
-        """By what a limit is held, in words."""
+        """A description of the mechanism that enforces the limit."""
         return means()
 
     async def free(self) -> None:
-        """Lift the limit; safe to call again. Raises HostError."""
+        """Remove the limit. Safe to repeat. Raises HostError."""
         await asyncio.to_thread(self._limited.free)
 
 
 def _on_machine(namespace: str, pids: Iterable[int]) -> list[int]:
-    """Return what pids of a pid namespace (``pid:[…]``) are on the machine, those that live. O(its processes)."""
+    """Translate pids in a pid namespace (``pid:[…]``) to pids on the machine, skipping processes that have exited.
+
+    The cost is linear in the number of processes on the machine.
+    """
     children: dict[int, list[list[int]]] = {}
-    family: list[list[int]] = []  # of each process, its pids from the outermost namespace to its own
+    family: list[list[int]] = []  # each process's pids, from the outermost namespace to its own
     for entry in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError, KeyError):
             status = dict(
@@ -210,26 +234,26 @@ def _on_machine(namespace: str, pids: Iterable[int]) -> list[int]:
                 family.append(ids)
             else:
                 children.setdefault(int(status["PPid"]), []).append(ids)
-    for ids in family:  # grows while it is walked, by the processes of nested namespaces
+    for ids in family:  # the loop appends the processes of nested namespaces as it goes
         family += children.get(ids[0], [])
     outside = {ids[len(family[0]) - 1]: ids[0] for ids in family}
     return [outside[pid] for pid in pids if pid in outside]
 
 
 def free_all(lab_folder: Path) -> None:
-    """Remove the groups of a lab; safe to call again. Raises HostError."""
+    """Remove all of a lab's memory-limited groups. Safe to repeat. Raises HostError."""
     for record in _records(lab_folder):
         Limited(record).free()
 
 
 def groups(lab_folder: Path) -> frozenset[Path]:
-    """Return the groups that a lab's folder says were made."""
+    """Return the control groups that are recorded in a lab's directory."""
     recorded = (Limited(record).group for record in _records(lab_folder))
     return frozenset(group for group in recorded if group is not None)
 
 
 def left(groups: Iterable[Path]) -> list[str]:
-    """Return those that are still there, as words."""
+    """Return a description of each of these groups that still exists."""
     return [f"control group {group}" for group in sorted(groups) if group.exists()]
 
 

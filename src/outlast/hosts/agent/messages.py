@@ -1,8 +1,9 @@
-"""How the tool and a lab's processes talk: JSON messages with file descriptors over a unix socket.
+"""The protocol between Outlast and a lab's processes: JSON messages and file descriptors over a Unix socket.
 
-SOCK_SEQPACKET keeps message bounds, so a message is one send and one receive. Descriptors ride along
-(SCM_RIGHTS): a spawned program gets the caller's own stdin, stdout and stderr, a published port its
-listening socket, and a dialled connection comes back as a socket.
+SOCK_SEQPACKET preserves message boundaries, so each message takes one send and one receive. File descriptors
+are passed with SCM_RIGHTS. This is how a spawned program gets its stdin, stdout and stderr from the caller,
+how the gate gets the listening socket of a published port, and how a connection into the lab is returned to
+the caller.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from typing import Final
 from outlast.errors import HostError
 
 INIT_SOCKET: Final = "init.sock"
-"""Where what starts programs listens, in the folder of its host or lab."""
+"""The socket on which the agent listens, in the directory of its host or lab."""
 
 GATE_SOCKET: Final = "gate.sock"
 WIRES_SOCKET: Final = "wires.sock"
@@ -31,7 +32,13 @@ Message = dict[str, object]
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """Why a process of the lab did not do what it was asked: the class of the error, its errno if any, its words."""
+    """An error in one of a lab's processes, in a form that can be sent as a reply.
+
+    Attributes:
+        kind: The name of the exception class.
+        errno: The error number, if there is one.
+        text: The error message.
+    """
 
     kind: str
     errno: int | None
@@ -39,7 +46,7 @@ class Failure:
 
     @classmethod
     def of(cls, error: BaseException) -> Failure:
-        """Describe an error that was caught. A time-out without a number gets the system's for one."""
+        """Describe a caught exception. A TimeoutError without an errno is given ETIMEDOUT."""
         kind = type(error).__name__
         if not isinstance(error, OSError):
             return cls(kind, None, f"{kind}: {error}")
@@ -49,16 +56,15 @@ class Failure:
 
     @classmethod
     def read(cls, message: Message) -> Failure | None:
-        """Return the failure that a message tells of, None when it tells of none."""
+        """Return the failure that a message reports, or None if it is not an error message."""
         told = message.get("error")
         return cls(**told) if isinstance(told, dict) else None
 
     def to_message(self) -> Message:
-        """Return the message that tells of it."""
         return {"error": asdict(self)}
 
     def to_error(self, where: str) -> HostError:
-        """Return it as an error of ours. where: what its text begins with."""
+        """Return the failure as a HostError whose message starts with ``where``."""
         return HostError(f"{where}: {self.text}", kind=self.kind, errno=self.errno)
 
 
@@ -77,9 +83,9 @@ def send(sock: socket.socket, message: Message, fds: Sequence[int] = ()) -> None
 
 
 def receive(sock: socket.socket) -> tuple[Message | None, list[int]]:
-    """Receive one message and its descriptors; (None, []) at the end of the connection.
+    """Receive one message and its file descriptors. Return (None, []) if the peer has closed the connection.
 
-    The descriptors are close-on-exec and belong to the caller.
+    The descriptors are close-on-exec, and the caller must close them.
     """
     room = socket.CMSG_LEN(FDS_MAX * array.array("i").itemsize)
     raw, ancillary, _flags, _address = sock.recvmsg(MESSAGE_BYTES_MAX, room, socket.MSG_CMSG_CLOEXEC)
@@ -98,7 +104,10 @@ def receive(sock: socket.socket) -> tuple[Message | None, list[int]]:
 
 
 def exchange(path: Path, message: Message, timeout_s: float) -> tuple[Message, list[int]]:
-    """Ask one question at path, and wait for the answer. Raises OSError, also for what went wrong there."""
+    """Send one request to the socket at ``path`` and wait for the reply.
+
+    Raises OSError if the connection fails or the reply reports an error.
+    """
     with connect(path, timeout_s) as connection:
         send(connection, message)
         reply, fds = receive(connection)
@@ -110,7 +119,7 @@ def exchange(path: Path, message: Message, timeout_s: float) -> tuple[Message, l
 
 
 def _short_path(path: Path) -> tuple[str, int]:
-    """Return a path to the same socket that fits sun_path (108 bytes), and a descriptor to close after."""
+    """Return an equivalent socket path that fits in sun_path (108 bytes), and a descriptor to close after use."""
     folder = os.open(path.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     return f"/proc/self/fd/{folder}/{path.name}", folder
 
@@ -130,7 +139,7 @@ def listen(path: Path) -> socket.socket:
 
 
 def connect(path: Path, timeout_s: float) -> socket.socket:
-    """Connect to the unix socket at path. Raises OSError when nobody listens there."""
+    """Connect to the Unix socket at ``path``. Raises OSError if nothing is listening."""
     sock = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     sock.settimeout(timeout_s)
     try:

@@ -1,4 +1,4 @@
-"""Programs below one init, a host's or the lab's own, and the files they may write; seen from the tool."""
+"""The client for an agent: starts and signals the programs of a host or lab, and reads and writes its files."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from outlast.pace import scaled
 CALLED: Final = "outlast.hosts.agent.call_function"
 OUTPUT_BYTES_MAX: Final = 64 * 1024 * 1024
 PASSFILE: Final = "pgpass"
-"""Passwords for libpq, below a host's folder."""
+"""The name of the libpq password file in a host's directory."""
 
 
 class HostProcess:
-    """A program that runs on a host; its init tells when it ends."""
+    """A program that is running on a host. The host's agent sends a message when it exits."""
 
     def __init__(self, pid: int, channel: RequestClient) -> None:
         self.pid = pid
@@ -34,7 +34,10 @@ class HostProcess:
         self._code: int | None = None
 
     async def wait(self, timeout_s: float | None) -> int:
-        """Return its exit status. Raises TimeoutError; HostError when the host goes off first."""
+        """Wait for the program and return its exit status.
+
+        Raises TimeoutError at the timeout, and HostError if the host is powered off first.
+        """
         if self._code is None:
             message, _fds = await self._channel.next(timeout_s)
             self._code = int(str(message["exit"]))
@@ -42,19 +45,24 @@ class HostProcess:
         return self._code
 
     def forget(self) -> None:
-        """Stop listening for its end; a program that was not started to stay is killed."""
+        """Stop waiting for the program. The agent then kills it, unless it was started with ``spawn``."""
         self._channel.close()
 
 
 class Programs:
-    """What runs below the init that serves in folder. name: for errors."""
+    """The programs managed by one agent.
+
+    Args:
+        folder: The directory of the host or lab, which contains the agent's socket.
+        name: The name of the host or lab, for error messages.
+    """
 
     def __init__(self, folder: Path, name: str) -> None:
         self.folder = folder
         self.name = name
 
     async def spawn(self, program: Program) -> HostProcess:
-        """Start a program that outlives the tool; its output goes to its log below the host's folder."""
+        """Start a program that outlives this process. Its output is appended to its log in the host's directory."""
         log = self._inside(program.log)
         out = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
         null = os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC)
@@ -65,7 +73,7 @@ class Programs:
             os.close(null)
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Run a program to its end and return what it said."""
+        """Run a program, wait for it to exit, and return its exit status and output."""
         with (
             os.fdopen(syscalls.memfd_create("stdin"), "w+b") as given,
             os.fdopen(syscalls.memfd_create("stdout"), "w+b") as out,
@@ -91,14 +99,14 @@ class Programs:
             )
 
     async def attach(self, program: Program, fds: Sequence[int]) -> HostProcess:
-        """Start a program on the caller's own stdin, stdout and stderr; it ends with the caller."""
+        """Start a program with ``fds`` as its stdin, stdout and stderr. It is killed when the caller exits."""
         return await self._start(program, fds, keep=False)
 
     async def _start(self, program: Program, fds: Sequence[int], *, keep: bool) -> HostProcess:
         channel = RequestClient(self.folder / INIT_SOCKET)
         clock = HostClock(self.folder)
         follows = clock.exists and program.host_time
-        anew = follows and program.module  # a fork of the init would keep the machine's time
+        anew = follows and program.module  # a fork of the init would not load the clock library
         argv = [*(sys.executable, "-m", CALLED, program.name), *program.argv] if anew else program.argv
         time = clock.environment() if follows else {}
         message: messages.Message = {
@@ -130,7 +138,7 @@ class Programs:
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Send a signal by program name or pid; returns the pids that took it."""
+        """Signal processes by program name or pid, and return the pids that received the signal."""
         message: messages.Message = {"op": "signal", "signal": int(number), "pids": list(pids), "tree": tree}
         if name is not None:
             message["name"] = name
@@ -139,7 +147,7 @@ class Programs:
         return [int(pid) for pid in reached] if isinstance(reached, list) else []
 
     async def processes(self) -> list[ProcessInfo]:
-        """Return all that runs on the host."""
+        """Return all processes on the host."""
         reply = await ask(self.folder / INIT_SOCKET, {"op": "processes"})
         documents = reply["processes"]
         if not isinstance(documents, list):
@@ -150,7 +158,7 @@ class Programs:
         ]
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:
-        """Write a file below the host's folder, all or nothing."""
+        """Atomically write a file under the host's directory, and return its path."""
         place = self._inside(path)
         place.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         new = place.with_name(place.name + ".new")
@@ -161,7 +169,7 @@ class Programs:
         return place
 
     async def get(self, path: str) -> bytes:
-        """Read a file below the host's folder."""
+        """Read a file under the host's directory. Raises HostError if it cannot be read."""
         try:
             return await asyncio.to_thread(self._inside(path).read_bytes)
         except OSError as error:
@@ -175,12 +183,12 @@ class Programs:
 
 
 def psql_env(home: Path) -> dict[str, str]:
-    """Return what else a program gets that a person starts on a host: psql finds the server there and its passwords."""
+    """Return extra variables for the user's commands on a host, so that psql finds the server and passwords."""
     return {"PGHOST": "127.0.0.1", "PGPASSFILE": str(home / PASSFILE)}
 
 
 def minimal_env(home: Path) -> dict[str, str]:
-    """Return the environment a program of a host gets: no secret and no setting of the person's own."""
+    """Return the base environment for a host's programs. It contains none of the user's secrets or settings."""
     return {
         "PATH": f"{Path(sys.executable).parent}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
         "HOME": str(home),

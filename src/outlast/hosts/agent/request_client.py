@@ -1,4 +1,4 @@
-"""The tool's end of a conversation with one of a lab's processes."""
+"""The client side of the request protocol between Outlast and a lab's processes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ REQUEST_TIMEOUT_S: Final = 15.0
 
 
 class RequestClient:
-    """One connection; one request at a time."""
+    """A connection to one of a lab's processes. It supports one request at a time."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -29,21 +29,20 @@ class RequestClient:
 
     @property
     def peer_pid(self) -> int:
-        """The process at the other end, by its pid on the machine."""
+        """The pid, on the machine, of the process at the other end."""
         raw = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
         return int.from_bytes(raw[:4], "little")
 
     def close(self) -> None:
-        """End the conversation."""
         self._socket.close()
 
     async def request(
         self, message: messages.Message, fds: Sequence[int] = (), *, timeout_s: float = REQUEST_TIMEOUT_S
     ) -> tuple[messages.Message, list[int]]:
-        """Send a request and return its reply with the reply's descriptors.
+        """Send a request, and return the reply and its file descriptors.
 
-        Raises HostError when the other end says no, with the kind and errno of the error there, goes away or does not
-        answer in time.
+        Raises HostError if the peer reports an error, disconnects, or does not reply in time. A reported
+        error keeps its original kind and errno.
         """
         timeout_s = scaled(timeout_s)
         try:
@@ -58,7 +57,10 @@ class RequestClient:
             ) from error
 
     async def next(self, timeout_s: float | None) -> tuple[messages.Message, list[int]]:
-        """Return the next message from the other end. Raises TimeoutError, or HostError as request does."""
+        """Wait for the peer's next message.
+
+        Raises TimeoutError at the timeout, and HostError if the peer reports an error or disconnects.
+        """
         loop = asyncio.get_running_loop()
         readable = asyncio.Event()
         loop.add_reader(self._socket, readable.set)
@@ -81,7 +83,7 @@ class RequestClient:
 
 
 def _ended(path: Path, error: OSError | None = None) -> HostError:
-    """Return the error for a process that listened at path, and does no more."""
+    """Return the error to raise when the process that listened at ``path`` has exited."""
     why = f": {error.strerror or error}" if error is not None else ""
     return HostError(
         f"{path.parent.name}: the {path.stem} process has exited{why}",
@@ -90,7 +92,7 @@ def _ended(path: Path, error: OSError | None = None) -> HostError:
 
 
 async def ask(path: Path, message: messages.Message, fds: Sequence[int] = ()) -> messages.Message:
-    """Ask one question over a connection of its own and return the reply."""
+    """Send one request over a new connection and return the reply."""
     channel = RequestClient(path)
     try:
         reply, received = await channel.request(message, fds)

@@ -1,6 +1,6 @@
-"""The loop of a lab's own processes: one thread, one selector, requests answered at once.
+"""The request loop of a lab's processes: one thread and one selector, which handle each request synchronously.
 
-Small on purpose: these processes are forked from, so they hold no threads and no event loop of a library.
+It is deliberately minimal. These processes fork, so they must not have threads or a library's event loop.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Callable
 from outlast.hosts.agent import messages
 
 Handler = Callable[[messages.Message, list[int], socket.socket], messages.Message | None]
-"""Answers one request (message, its descriptors, its connection); None when it answers by itself."""
+"""Takes a request, its file descriptors and its connection. Returns the reply, or None if it replies itself."""
 
 
 class RequestServer:
@@ -29,15 +29,14 @@ class RequestServer:
         self.watch(listener, self._accept)
 
     def watch(self, file: socket.socket | int, ready: Callable[[], None]) -> None:
-        """Call ready whenever file can be read."""
+        """Call ``ready`` whenever ``file`` becomes readable."""
         self._selector.register(file, selectors.EVENT_READ, ready)
 
     def unwatch(self, file: socket.socket | int) -> None:
-        """Stop watching file."""
         self._selector.unregister(file)
 
     def serve_forever(self) -> None:
-        """Answer requests until the process ends."""
+        """Handle requests until the process exits."""
         while True:
             for key, _events in self._selector.select():
                 key.data()
@@ -61,7 +60,7 @@ class RequestServer:
             if handler is None:
                 raise ValueError(f"unknown request {message.get('op')!r}")
             reply = handler(message, fds, connection)
-        except Exception as error:  # noqa: BLE001 - whatever a request does, this process must go on serving
+        except Exception as error:  # noqa: BLE001 - a failed request must not stop the server
             log(traceback.format_exc())
             reply = messages.Failure.of(error).to_message()
         finally:
@@ -72,7 +71,7 @@ class RequestServer:
 
 
 def answer(connection: socket.socket, message: messages.Message) -> None:
-    """Send a reply to a caller that may have gone."""
+    """Send a reply. If the caller has disconnected, log that instead of raising an error."""
     try:
         messages.send(connection, message)
     except OSError:
@@ -80,6 +79,6 @@ def answer(connection: socket.socket, message: messages.Message) -> None:
 
 
 def log(message: str) -> None:
-    """Write a line to the lab's log. A disk that is full must not end the lab, so a line may be lost."""
+    """Write a line to the lab's log. Write errors are ignored, so that a full disk does not stop the lab."""
     with contextlib.suppress(OSError):
         print(message, flush=True)

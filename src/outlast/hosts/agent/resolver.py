@@ -1,4 +1,4 @@
-"""Runs on a host after each boot: has its programs look names up by the files in its folder, not by the machine's."""
+"""Makes a host resolve names with the files in its own directory instead of the machine's. Runs after each boot."""
 
 from __future__ import annotations
 
@@ -12,10 +12,14 @@ RESOLV_CONF: Final = "etc/resolv.conf"
 
 
 def main() -> None:
-    """Mount both files, in this host's namespace alone, from its folder, which is the current one."""
+    """Bind-mount the host's own hosts and resolv.conf files over those in /etc, in its mount namespace only.
+
+    The current directory must be the host's directory.
+    """
     for name in (HOSTS, RESOLV_CONF):
         target = Path("/", name).resolve()
-        if not target.exists():  # a link into /run, as with systemd-resolved; a host has its own /run
+        # With systemd-resolved, this is a symlink into /run, and each host has its own empty /run.
+        if not target.exists():
             target.parent.mkdir(parents=True, exist_ok=True)
             target.touch()
         if not target.samefile(name):

@@ -1,8 +1,8 @@
-"""The program that makes something a host: starts programs, signals them, tells of their ends.
+"""The host agent: it starts programs, signals them and reports their exits.
 
-Process 1 of what it serves: of a lab or a host of namespaces, or of a container. It never restarts anything: what a
-fault killed stays dead until the system under test, or the healing of the fault, starts it again. Its own end is
-the end of everything below it; the kernel sees to that.
+The agent is process 1 of a namespace lab, of a host in such a lab, or of a container. It never restarts
+anything: a process that a fault killed stays dead until the system under test, or the healing of the fault,
+starts it again. When the agent exits, the kernel kills every other process in its pid namespace.
 """
 
 from __future__ import annotations
@@ -32,7 +32,12 @@ EXITS_KEPT: Final = 1024
 
 @dataclass(frozen=True, slots=True)
 class Child:
-    """A process that this init started. caller: who waits for its end; keep: survives that caller."""
+    """A process that the agent started.
+
+    Attributes:
+        caller: The connection to notify when the process exits, if any.
+        keep: Whether the process keeps running after the caller disconnects.
+    """
 
     name: str
     caller: socket.socket | None
@@ -41,7 +46,12 @@ class Child:
 
 @dataclass(frozen=True, slots=True)
 class _Start:
-    """What a forked child becomes. module: argv[0] names a Python function; uid: None stays who it is."""
+    """The parameters of a spawn request.
+
+    Attributes:
+        uid: The user to run as, or None to keep the agent's user.
+        module: Whether ``argv[0]`` names a Python function instead of an executable.
+    """
 
     name: str
     argv: Sequence[str]
@@ -52,7 +62,7 @@ class _Start:
 
     @classmethod
     def read(cls, message: messages.Message) -> _Start:
-        """Read it from a request. Raises ValueError."""
+        """Parse a spawn request. Raises ValueError."""
         argv, env, uid = message["argv"], message["env"], message.get("uid")
         if not isinstance(argv, list) or not argv or not isinstance(env, dict):
             raise ValueError("the spawn request requires argv and env")
@@ -67,13 +77,13 @@ class _Start:
 
 
 class HostAgent:
-    """Serve on the unix socket in folder."""
+    """The agent of one host or lab. It takes requests on a Unix socket in ``folder``."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.children: dict[int, Child] = {}
         self._exits: deque[tuple[int, int]] = deque(maxlen=EXITS_KEPT)
-        """Pid and exit status of the latest processes that have ended, detached daemons included."""
+        """The pid and exit status of the most recently exited processes, including detached daemons."""
         self._lifeline: int | None = None
         self.server = RequestServer(messages.listen(folder / INIT_SOCKET))
         self.server.on_disconnect = self.caller_left
@@ -88,7 +98,7 @@ class HostAgent:
         }
 
     def serve(self, lifeline: int | None = None) -> NoReturn:
-        """Serve until killed, or until the other end of lifeline (a pipe) is closed."""
+        """Handle requests until killed, or until the write end of the ``lifeline`` pipe is closed."""
         reader, writer = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, lambda _number, _frame: None)
@@ -100,8 +110,8 @@ class HostAgent:
         raise AssertionError("the request server stopped unexpectedly")
 
     def fork_child(self, name: str, run: Callable[[], NoReturn]) -> int:
-        """Fork a process of the lab's own that runs run. Returns its pid."""
-        gc.freeze()  # keeps the collector from touching, and so copying, what is shared with the child
+        """Fork one of the lab's helper processes, which calls ``run``. Return its pid."""
+        gc.freeze()  # stop the garbage collector from touching, and so copying, pages shared with the child
         pid = os.fork()
         if pid == 0:
             detach(())
@@ -165,7 +175,7 @@ class HostAgent:
     def _release(
         self, _message: messages.Message, _fds: list[int], _caller: socket.socket
     ) -> messages.Message:
-        """From now on the lab outlives the tool that made it."""
+        """Stop watching the lifeline, so that the lab outlives the process that created it."""
         if self._lifeline is not None:
             self.server.unwatch(self._lifeline)
             os.close(self._lifeline)
@@ -191,18 +201,18 @@ class HostAgent:
             self._exits.append((pid, os.waitstatus_to_exitcode(status)))
             child = self.children.pop(pid, None)
             if child is None:
-                continue  # an orphan that fell to us
-            if child.keep:  # not a command that someone waits for: worth a line in the lab's log
+                continue  # an orphan that was reparented to this process
+            if child.keep:  # log long-running programs only, not one-off commands
                 log(f"{child.name} (pid {pid}) exited with status {os.waitstatus_to_exitcode(status)}")
             self.child_ended(pid)
             if child.caller is not None:
                 answer(child.caller, {"exit": os.waitstatus_to_exitcode(status)})
 
     def child_ended(self, pid: int) -> None:
-        """Take note that a child has ended."""
+        """Handle the exit of a child process. Subclasses may override this."""
 
     def caller_left(self, caller: socket.socket) -> None:
-        """End what a caller has started for itself."""
+        """Kill the programs that a disconnected caller started, except those marked ``keep``."""
         for pid, child in list(self.children.items()):
             if child.caller is not caller:
                 continue
@@ -212,14 +222,14 @@ class HostAgent:
 
 
 def processes() -> list[messages.Message]:
-    """Return what runs in this pid namespace: pid, parent, name and state letter of each process."""
+    """Return the pid, parent, name and state letter of each process in this pid namespace."""
     running: list[messages.Message] = []
     for pid in filter(str.isdecimal, os.listdir("/proc")):  # noqa: PTH208 - pathlib would triple the time of a poll
         try:
             with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:  # noqa: PTH123
                 stat = file.read(128).decode(errors="replace")
         except OSError:
-            continue  # it has just ended
+            continue  # the process has just exited
         name, _, rest = stat.partition("(")[2].rpartition(")")
         fields = rest.split()
         running.append({"pid": int(pid), "name": name, "state": fields[0], "parent": int(fields[1])})
@@ -227,9 +237,9 @@ def processes() -> list[messages.Message]:
 
 
 def _with_titles(running: list[messages.Message]) -> list[messages.Message]:
-    """Add the titles of PostgreSQL's processes. Other command lines are left out: they may hold secrets."""
+    """Add the titles of PostgreSQL processes. Other command lines are omitted, because they may contain secrets."""
     for process in running:
-        # The command line of a process in uninterruptible sleep may take as long to read as its disk does.
+        # Reading the command line of a process in uninterruptible sleep can block until its disk responds.
         if process["name"] in ("postgres", "postmaster") and process["state"] != "D":
             with contextlib.suppress(OSError):
                 line = Path(f"/proc/{process['pid']}/cmdline").read_bytes().partition(b"\0")[0]
@@ -239,20 +249,20 @@ def _with_titles(running: list[messages.Message]) -> list[messages.Message]:
 
 
 def _with_descendants(pids: list[int]) -> list[int]:
-    """Return pids and all processes below them, parents first."""
+    """Return these pids and all their descendants, parents first."""
     children: dict[int, list[int]] = {}
     for process in processes():
         children.setdefault(int(str(process["parent"])), []).append(int(str(process["pid"])))
     family = list(pids)
-    for pid in family:  # grows while it is walked
+    for pid in family:  # the loop appends children as it goes
         family.extend(child for child in children.get(pid, []) if child not in family)
     return family
 
 
 def detach(keep: Sequence[int]) -> list[int]:
-    """In a forked child: drop the parent's descriptors and signal handling, but for 0 to 2 and keep.
+    """In a forked child, reset signal handling and close all inherited descriptors except 0 to 2 and ``keep``.
 
-    Returns the descriptors kept, renumbered from 3.
+    Returns the descriptors in ``keep``, renumbered from 3.
     """
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGCHLD, signal.SIGINT, signal.SIGTERM):
@@ -266,16 +276,18 @@ def detach(keep: Sequence[int]) -> list[int]:
 
 
 def _move_up(fd: int, least: int) -> int:
-    """Return a duplicate of fd whose number is at least least, so that dup2 to a low one can't clobber it."""
+    """Duplicate ``fd`` to a number of at least ``least``, so that a dup2 to a lower number cannot overwrite it."""
     import fcntl
 
     return fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, least)
 
 
 def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
-    """In a forked child: become the program, or call the Python function that argv[0] names, without exec.
+    """In a forked child, execute the program, or call the Python function that ``argv[0]`` names without an exec.
 
-    fds: stdin, stdout and stderr; failure: a pipe that takes the errno and the words when that can't be.
+    Args:
+        fds: The program's stdin, stdout and stderr.
+        failure: A pipe that receives the errno and the error message if the program cannot be started.
     """
     argv = list(start.argv)
     stdin, stdout, stderr, pipe = detach((*fds, failure))
@@ -292,17 +304,18 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
             os.closerange(3, pipe)
             signal.signal(
                 signal.SIGPIPE, signal.SIG_DFL
-            )  # Python ignores it and wants it ignored; others do not
+            )  # Python ignores SIGPIPE, but other programs expect the default action
             os.execvpe(argv[0], argv, dict(start.env))
     except OSError as error:
         os.write(pipe, f"{error.errno} {argv[0]}: {error.strerror}".encode())
         os._exit(127)
-    syscalls.set_process_name(start.name)  # before whoever asked for it hears that it runs
+    syscalls.set_process_name(start.name)  # before closing the pipe, which tells the caller that it started
     os.closerange(3, pipe + 1)
     os.environ.clear()
     os.environ.update(start.env)
     sys.argv = argv
-    # Patroni starts PostgreSQL through multiprocessing's spawn, which would import the lab's own main module first.
+    # Patroni starts PostgreSQL with multiprocessing's spawn method, which would otherwise import the lab's
+    # own main module first.
     sys.modules["__main__"] = types.ModuleType("__main__")
     sys.stdin, sys.stdout, sys.stderr = open(0), open(1, "w", buffering=1), open(2, "w", buffering=1)  # noqa: SIM115
     package, _, function = argv[0].partition(":")
@@ -310,13 +323,13 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
 
 
 def run_to_exit(run: Callable[[], NoReturn]) -> NoReturn:
-    """Run a forked child's work and end the process, never returning into the parent's code."""
+    """Call ``run`` in a forked child and then exit, so that the child never returns into the parent's code."""
     code = 70
     try:
         run()
     except SystemExit as stop:
         code = stop.code if isinstance(stop.code, int) else int(stop.code is not None)
-    except BaseException:  # noqa: BLE001 - the child must end here, whatever happened
+    except BaseException:  # noqa: BLE001 - the child must exit here, whatever happened
         import traceback
 
         traceback.print_exc()

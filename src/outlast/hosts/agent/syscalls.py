@@ -1,8 +1,8 @@
-"""The Linux calls that some supported Python lacks.
+"""Wrappers for the Linux system calls that some supported Python builds lack.
 
-Python 3.11 has no unshare, setns, mount, mount_setattr or prctl. A Python built against an old C library, such as
-conda-forge's, also has no pidfd_open, pidfd_send_signal or memfd_create. Each function raises OSError as the os module
-would. Sources: the manual page of each call, and user_namespaces(7).
+Python 3.11 has no unshare, setns, mount, mount_setattr or prctl. A Python built against an old C library,
+such as conda-forge's, also has no pidfd_open, pidfd_send_signal or memfd_create. Each function raises OSError
+as the os module would. Sources: the manual page of each call, and user_namespaces(7).
 """
 
 from __future__ import annotations
@@ -68,28 +68,27 @@ def pidfd_open(pid: int) -> int:
 
 
 def pidfd_send_signal(pidfd: int, signal_number: int) -> None:
-    """Send a signal to the process behind a pidfd. Raises ProcessLookupError when it has ended."""
+    """Send a signal to the process that a pidfd refers to. Raises ProcessLookupError if it has exited."""
     arguments = (_SYS_PIDFD_SEND_SIGNAL, pidfd, signal_number, 0, 0)
     _check(_libc.syscall(*map(ctypes.c_long, arguments)), "pidfd_send_signal")
 
 
 def memfd_create(name: str) -> int:
-    """Return the descriptor of a new file in memory, which is closed on exec."""
+    """Create an anonymous in-memory file and return its descriptor, which is closed on exec."""
     return _check(_libc.memfd_create(name.encode(), ctypes.c_uint(_MFD_CLOEXEC)), "memfd_create")
 
 
 def unshare(flags: int) -> None:
-    """Leave the namespaces named by flags for new ones. CLONE_NEWPID counts for children only."""
+    """Move this process into new namespaces of the types in ``flags``. CLONE_NEWPID affects only its children."""
     _check(_libc.unshare(ctypes.c_int(flags)), "unshare")
 
 
 def setns(fd: int, kind: int) -> None:
-    """Enter the namespace behind fd; kind is its CLONE_NEW… flag."""
+    """Enter the namespace that ``fd`` refers to. ``kind`` is the namespace's CLONE_NEW… flag."""
     _check(_libc.setns(ctypes.c_int(fd), ctypes.c_int(kind)), "setns")
 
 
 def mount(source: str, target: str, kind: str | None, flags: int, data: str | None = None) -> None:
-    """Mount source on target."""
     _check(
         _libc.mount(
             source.encode(),
@@ -103,7 +102,7 @@ def mount(source: str, target: str, kind: str | None, flags: int, data: str | No
 
 
 def set_read_only(path: str, read_only: bool, *, recursive: bool) -> None:
-    """Make the mount at path read-only or writable, with those below it when recursive (Linux ≥ 5.12)."""
+    """Make a mount read-only or writable, including its submounts if ``recursive``. Requires Linux 5.12."""
     attr = _MountAttr(attr_set=_MOUNT_ATTR_RDONLY) if read_only else _MountAttr(attr_clr=_MOUNT_ATTR_RDONLY)
     _check(
         _libc.syscall(
@@ -119,17 +118,17 @@ def set_read_only(path: str, read_only: bool, *, recursive: bool) -> None:
 
 
 def die_with_parent(signal_number: int) -> None:
-    """Have the kernel send signal_number to this process when the thread that made it ends."""
+    """Ask the kernel to send a signal to this process when the thread that created it exits."""
     _check(_libc.prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0), "prctl")
 
 
 def adopt_orphans() -> None:
-    """Make this process the parent of what its descendants leave behind, in place of the machine's process 1."""
+    """Make this process a subreaper, so that it adopts its orphaned descendants instead of process 1."""
     _check(_libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
 
 
 def set_process_name(name: str) -> None:
-    """Set what ps shows for this process: 15 bytes at most."""
+    """Set the name that ps shows for this process, truncated to 15 bytes."""
     _check(_libc.prctl(_PR_SET_NAME, name.encode()[:15], 0, 0, 0), "prctl")
 
 
@@ -140,9 +139,9 @@ def sethostname(name: str) -> None:
 
 
 def map_user(inside: int, outside_uid: int, outside_gid: int) -> None:
-    """Map one id pair of a user namespace that this process has just made: inside ↔ the ids outside it.
+    """In a newly created user namespace, map the uid and gid ``inside`` to the given ids outside it.
 
-    An unprivileged process may map only its own ids, and groups only after setgroups is denied.
+    An unprivileged process may map only its own ids, and may map its group only after denying setgroups.
     Source: user_namespaces(7).
     """
     Path("/proc/self/setgroups").write_text("deny")
@@ -151,10 +150,11 @@ def map_user(inside: int, outside_uid: int, outside_gid: int) -> None:
 
 
 def become_unprivileged(uid: int) -> None:
-    """Continue as uid in a user namespace of our own.
+    """Switch to ``uid`` inside a new user namespace.
 
-    PostgreSQL refuses euid 0, which both root and a lab's init are. Inside this namespace the process is
-    uid; outside it keeps its owner, so that files need no change of owner and no copy.
+    PostgreSQL refuses to run with euid 0, which both root and a lab's init have. Inside the new namespace the
+    process has ``uid``. Outside it the process keeps its original user, so no files need to be copied or
+    given a new owner.
     """
     outer_uid, outer_gid = os.geteuid(), os.getegid()
     unshare(CLONE_NEWUSER)
@@ -162,11 +162,12 @@ def become_unprivileged(uid: int) -> None:
 
 
 def isolate_mounts(writable: Sequence[Path], visible: Sequence[Path]) -> None:
-    """Give this process, in a fresh mount namespace, private /proc, /tmp, /run and /dev/shm.
+    """Give this process private /proc, /tmp, /run and /dev/shm mounts. It must be in a new mount namespace.
 
-    writable: folders that stay writable; the rest of the machine's files becomes read-only. visible:
-    folders that stay to be seen even where they lie below one of the private places (an interpreter
-    installed below /tmp, say).
+    Args:
+        writable: Directories that stay writable. The rest of the machine's files become read-only.
+        visible: Directories that stay visible even if they are under one of the private mounts, such as an
+            interpreter that is installed under /tmp.
     """
     mount("none", "/", None, MS_REC | MS_PRIVATE)
     for folder in map(str, writable):
@@ -176,7 +177,8 @@ def isolate_mounts(writable: Sequence[Path], visible: Sequence[Path]) -> None:
         for folder in map(str, writable):
             set_read_only(folder, False, recursive=False)
     except OSError as error:
-        # Linux before 5.12 has no mount_setattr: the lab works, without this guard. doctor says so.
+        # Linux before 5.12 has no mount_setattr. The lab still works without this protection, and `outlast
+        # doctor` reports that it is missing.
         print(f"this machine's files stay writable inside the lab: {error}", file=sys.stderr)
     handles = {
         folder: os.open(folder, os.O_PATH | os.O_DIRECTORY)
