@@ -1,1 +1,4 @@
-"""Represents an existing cluster as a lab, without running an agent on its machines."""
+"""Represents an existing cluster as a lab, without installing anything on its machines.
+
+When Outlast has access to a machine, it sends a temporary agent or relay there over ssh or ``docker exec``.
+"""

@@ -1,17 +1,26 @@
-"""The agent for machines that are not ours. One file, standard library only, Python 3.9 or newer.
+"""The remote agent for an attached cluster's machines. One file, standard library only, Python 3.9 or newer.
 
-It arrives over stdin, is never written to disk, and speaks JSON lines over stdin and stdout. It knows no faults: the
-tool sends steps to take together with the steps that undo them. The agent journals the undo steps first, and takes them
-when it is told to, when stdin closes, on SIGTERM, or when the tool has been silent for too long: the dead man's switch.
-If the agent itself is killed, its parent process takes them; if both are, the next agent finds the journal.
+The agent's source is sent over stdin and never written to disk. Requests and replies are JSON lines on stdin
+and stdout.
+
+The agent knows nothing about specific faults. Outlast sends it steps to run, together with the steps that
+undo them, and the agent writes the undo steps to a journal first. It runs them on request, when stdin closes,
+on SIGTERM, or when Outlast has been silent for too long (a dead man's switch). If the agent is killed, its
+parent process runs them. If both are killed, the next agent finds the journal.
+
+A step has one of these forms:
 
     {"signal": "SIGSTOP", "to": PROCESSES}
-    {"nft": HEX}                                                 one netlink batch, see net/ruleset.py
-    {"nft": HEX, "owned": HEX}                                   the same, but tables that end with the agent come first
-    {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}          skipped while those processes run
+    {"nft": HEX}                                         one netlink batch; see net/ruleset.py
+    {"nft": HEX, "owned": HEX}                           prefers "owned", whose tables end with the agent
+    {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}  skipped if those processes are running
 
-PROCESSES is a data directory for the PostgreSQL server that works in it, a program's name, or ``PROGRAM of DIRECTORY``
-for the instance of a manager that runs that server.
+PROCESSES is one of the following:
+
+- A data directory, which selects the PostgreSQL server that runs in it.
+- A program name.
+- ``PROGRAM of DIRECTORY``, which selects the cluster manager instance that manages the server in that
+  directory.
 """
 
 from __future__ import annotations
@@ -67,16 +76,20 @@ def _link(pid: int | str, file: str) -> str:
 
 
 def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
-    """Return pid, state and parent of the living PROCESSES; those of containers on this machine are left out.
+    """Return the pid, state and parent of each running process that ``which`` selects (see PROCESSES above).
 
-    doubtful: include a manager that may as well belong to another server of this machine.
+    Processes in other pid namespaces, such as containers on this machine, are excluded.
+
+    Args:
+        doubtful: Whether to include a manager that could also belong to another server on this machine.
     """
     program, _, directory = which.partition(" of ")
     if directory and not which.startswith("/"):
         return _managers(program, directory, doubtful)
     found = []
     for pid in sorted(int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdecimal()):
-        with contextlib.suppress(OSError, IndexError):  # it has just ended, or is another user's
+        # Skip a process that has just exited or that belongs to another user.
+        with contextlib.suppress(OSError, IndexError):
             name, state, parent = _stat(pid)
             if which.startswith("/"):
                 matches = name in _SERVERS and _link(pid, "cwd") == which
@@ -89,10 +102,11 @@ def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
 
 
 def _managers(program: str, directory: str, doubtful: bool) -> list[tuple[int, str, int]]:
-    """Return the processes of the instances of a program that manage the server in a data directory.
+    """Return the processes of every instance of ``program`` that manages the server in a data directory.
 
-    An instance manages the server that is its child, else the one that its configuration names. If it shows neither,
-    it counts only on a machine without other servers.
+    An instance manages the server that is its child process or, failing that, the server that its
+    configuration names. If neither identifies a server, the instance is included only if the machine runs no
+    other server or ``doubtful`` is set.
     """
     running = processes(program)
     parents = {pid: parent for pid, _state, parent in running}
@@ -130,7 +144,7 @@ def _configured_directory(pid: int) -> str:
 
 
 def data_directory(pid: int, client_port: int | None, system_id: str) -> str:
-    """Return the data directory of a backend that the tool is connected to, "" when that is not on this machine."""
+    """Return the data directory of the backend that Outlast is connected to, or "" if it is not on this machine."""
     try:
         if (f"({client_port})" if client_port else "[local]") not in _words(pid, "cmdline")[0]:
             return ""
@@ -141,7 +155,11 @@ def data_directory(pid: int, client_port: int | None, system_id: str) -> str:
 
 
 def knock(address: str, port: int, timeout_s: float, asks: bool) -> str:
-    """Return how a TCP port reacts: silent, refused, accepted or, if a PostgreSQL server is asked, answered."""
+    """Probe a TCP port and return "silent", "refused", "accepted" or "answered".
+
+    "answered" is possible only if ``asks`` is set, which sends a PostgreSQL SSLRequest and waits for a
+    response.
+    """
     reached = "silent"
     try:
         with socket.create_connection((address, port), timeout_s) as connection:
@@ -158,11 +176,11 @@ def knock(address: str, port: int, timeout_s: float, asks: bool) -> str:
 
 
 def capabilities() -> dict[str, Any]:
-    """Return whether packets can be filtered here, which network stack this is, and the port of our sshd."""
+    """Report whether the agent has CAP_NET_ADMIN, which network namespace it is in, and its sshd's port."""
     effective = Path("/proc/self/status").read_text().partition("CapEff:")[2].split()[0]
     ssh_ports, pid = [], os.getpid()
     with contextlib.suppress(OSError):
-        while pid > 1:  # sudo has removed the variable, but its caller has it
+        while pid > 1:  # sudo removes SSH_CONNECTION, but an ancestor process still has it
             named = (word for word in _words(pid, "environ") if word.startswith("SSH_CONNECTION="))
             ssh_ports += [int(word.split()[3]) for word in named]
             pid = _stat(pid)[2]
@@ -174,15 +192,15 @@ def capabilities() -> dict[str, Any]:
 
 
 def _unnamed_file() -> IO[bytes]:
-    """Return a file in memory, which works on a full disk; a temporary one where Python lacks memfd_create."""
+    """Return an in-memory file, which works on a full disk, or a temporary file if Python lacks memfd_create."""
     if hasattr(os, "memfd_create"):
         return os.fdopen(os.memfd_create("output"), "w+b")
     return tempfile.TemporaryFile()
 
 
 def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
-    """Return a command's exit status and the end of its output. At the time-out its process group is killed."""
-    # Not a pipe: a daemon that the command starts would hold it open.
+    """Run a command and return its exit status and the end of its output. On timeout, kill its process group."""
+    # Use a file instead of a pipe, because a daemon that the command starts would hold a pipe open.
     with _unnamed_file() as output:
         child = subprocess.Popen(
             argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
@@ -202,7 +220,8 @@ def _signal(name: str, which: str) -> None:
     for pid in sorted(pids):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.Signals[name])
-    # An undo step must not take a dying process for a running one.
+    # After SIGKILL, wait for the processes to exit, so that an undo step does not mistake them for running
+    # ones.
     deadline = time.monotonic() + WAIT_S
     while name == "SIGKILL" and time.monotonic() < deadline and pids & {one[0] for one in processes(which)}:
         time.sleep(POLL_S)
@@ -210,7 +229,10 @@ def _signal(name: str, which: str) -> None:
 
 @functools.cache
 def _netlink() -> socket.socket:
-    """Return the socket to the packet filter. It stays open, since the kernel removes the tables that it owns."""
+    """Return the netlink socket to the packet filter.
+
+    It stays open, because closing it removes the tables it owns.
+    """
     return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
 
 
@@ -218,9 +240,9 @@ def _nft(batch: bytes) -> None:
     kernel = _netlink()
     kernel.settimeout(WAIT_S)
     while select.select([kernel], [], [], 0)[0]:
-        kernel.recv(65536)  # further errors of an earlier batch
+        kernel.recv(65536)  # discard errors left over from an earlier batch
     kernel.send(batch)
-    # The first answer is an error, or the acknowledgement of the last message.
+    # The first reply is either an error or the acknowledgement of the last message.
     code = -struct.unpack_from("=i", kernel.recv(65536), 16)[0]
     if code:
         raise OSError(f"nftables: {os.strerror(code)}")
@@ -231,7 +253,7 @@ def _take(step: Step) -> None:
         _signal(step["signal"], step["to"])
     elif "nft" in step:
         if "owned" in step:
-            with contextlib.suppress(OSError):  # Linux before 5.12 has no such tables
+            with contextlib.suppress(OSError):  # Linux before 5.12 does not support owned tables
                 _nft(bytes.fromhex(step["owned"]))
                 return
         _nft(bytes.fromhex(step["nft"]))
@@ -242,14 +264,14 @@ def _take(step: Step) -> None:
 
 
 class UndoJournal:
-    """What is to be undone: one file for each fault, locked for as long as its agent lives."""
+    """The undo steps of the active faults. Each fault has one file, which stays locked while its agent is alive."""
 
     def __init__(self, folders: list[str]) -> None:
         self._folders = folders
         self._open: dict[str, tuple[list[Step], int, Path]] = {}
 
     def do(self, key: str, steps: list[Step], undo: list[Step]) -> None:
-        """Journal the undo steps in the first folder that takes them, then take the steps. Raises OSError."""
+        """Write the undo steps to the first writable directory, then run the fault's steps. Raises OSError."""
         for folder in self._folders:
             with contextlib.suppress(OSError):
                 self._open[key] = (undo, *self._write(folder, undo))
@@ -260,7 +282,10 @@ class UndoJournal:
             _take(step)
 
     def undo(self, key: str) -> bool:
-        """Undo a fault and return whether it was in force. Every step is tried; if one fails, the journal stays."""
+        """Undo a fault and return whether it was active.
+
+        Every step is attempted. If any fails, the journal file is kept and OSError is raised.
+        """
         if key not in self._open:
             return False
         steps, handle, path = self._open[key]
@@ -278,13 +303,16 @@ class UndoJournal:
         return True
 
     def undo_all(self) -> None:
-        """Undo every fault, the newest first. What fails stays in the journal for the next agent."""
+        """Undo every fault, newest first. A fault that cannot be undone stays in the journal for the next agent."""
         for key in reversed(list(self._open)):
             with contextlib.suppress(OSError):
                 self.undo(key)
 
     def recover(self) -> int:
-        """Undo what dead agents left and return how many faults that were. Raises OSError while another has one."""
+        """Undo the faults that dead agents left behind, and return how many there were.
+
+        Raises OSError if another running agent has an active fault.
+        """
         count = 0
         for path in (path for folder in self._folders for path in Path(folder).glob(JOURNAL_PREFIX + "*")):
             try:
@@ -293,7 +321,7 @@ class UndoJournal:
                 continue
             about = os.fstat(handle)
             if (about.st_uid, about.st_mode, about.st_nlink) != (os.geteuid(), 0o100600, 1):
-                os.close(handle)  # anybody can put a file into /tmp, and a journal holds commands
+                os.close(handle)  # not trusted: anyone can create a file in /tmp, and journals hold commands
                 continue
             try:
                 fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -303,7 +331,7 @@ class UndoJournal:
             try:
                 steps = json.loads(os.read(handle, about.st_size))
             except ValueError:
-                steps = []  # its agent died while writing, before it did anything
+                steps = []  # its agent died while writing the journal, before it ran any step
             self._open[path.name] = (steps, handle, path)
             count += self.undo(path.name)
         return count
@@ -322,7 +350,7 @@ class UndoJournal:
 
 
 def serve(silence_s: float, folders: list[str]) -> None:
-    """Answer requests until stdin closes or has been silent for silence_s seconds, then undo everything."""
+    """Handle requests until stdin closes or is silent for ``silence_s`` seconds, then undo every fault."""
     journal, writing = UndoJournal(folders), threading.Lock()
     changes: dict[str, Any] = {"do": journal.do, "undo": journal.undo, "recover": journal.recover}
     looks: dict[str, Any] = {
@@ -333,7 +361,7 @@ def serve(silence_s: float, folders: list[str]) -> None:
     def answer(number: int, op: str, arguments: dict[str, Any]) -> None:
         try:
             reply = [number, None, {**changes, **looks}[op](**arguments)]
-        except Exception as error:  # noqa: BLE001 - the tool reports it, and the switch stays armed
+        except Exception as error:  # noqa: BLE001 - Outlast reports it, and the dead man's switch stays armed
             reply = [number, str(error) or repr(error), None]
         with writing, contextlib.suppress(OSError):
             print(json.dumps(reply), flush=True)
@@ -355,7 +383,8 @@ def serve(silence_s: float, folders: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    # A transport may kill what it started when it loses the connection; the child survives that.
+    # Serve in a child with its own session, because the transport may kill the process that it started when
+    # the connection is lost.
     if os.fork():
         if os.WIFSIGNALED(os.wait()[1]):
             UndoJournal(sys.argv[3:]).recover()

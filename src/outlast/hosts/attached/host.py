@@ -1,4 +1,4 @@
-"""A machine of somebody else's, into which no way is known: its server can be asked over the network, and no more."""
+"""A machine of an attached cluster, on which Outlast cannot run programs as it does on a lab's host."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.hosts.base import ProcessInfo, Program
 
 
 class OutsideHost(AgentHost):
-    """A host on which no agent of ours runs."""
+    """A host that has no lab agent. Its process, power and link operations raise HostError."""
 
     async def signal(
         self,
@@ -23,11 +23,9 @@ class OutsideHost(AgentHost):
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Raise HostError."""
         self._refuse()
 
     async def processes(self) -> list[ProcessInfo]:
-        """Raise HostError."""
         self._refuse()
 
     async def _start(self, program: Program, fds: Sequence[int], *, keep: bool) -> HostProcess:

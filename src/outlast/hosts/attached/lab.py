@@ -1,4 +1,4 @@
-"""A lab that we did not make: a folder that says what was attached. Removing it touches nothing of the cluster."""
+"""The lab of an attached cluster: just a directory that records its nodes. Removing it leaves the cluster alone."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from outlast.hosts.base import Ability, Completed, Program, PublishedPort
 
 
 class AttachedLab:
-    """See outlast.hosts.runtimes.OwnLab. What would need an agent over there is refused."""
+    """Implements ``outlast.hosts.runtimes.OwnLab``. Operations that need a lab agent raise UnavailableError."""
 
     runtime = "attached"
     is_running = True
@@ -36,7 +36,7 @@ class AttachedLab:
 
     @classmethod
     def create(cls, folder: Path, nodes: Sequence[str]) -> AttachedLab:
-        """Write down that there are these nodes; a folder that is there is written anew."""
+        """Record the cluster's nodes in ``folder``, replacing any existing record."""
         folder.mkdir(mode=0o700, exist_ok=True)
         saved = {
             "runtime": cls.runtime,
@@ -50,47 +50,43 @@ class AttachedLab:
 
     @classmethod
     def open(cls, folder: Path) -> AttachedLab:
-        """Find a lab again. Raises HostError when folder holds none."""
+        """Open an existing lab. Raises HostError if ``folder`` does not contain one."""
         return cls(folder, [host["name"] for host in saved_lab(folder)["hosts"]])
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts can't have something."""
+        """Return the reason why the hosts lack an ability. An attached cluster's hosts lack all of them."""
         return f"{self.name} is an attached cluster, so Outlast cannot control the {ability} of its machines"
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
-        """Return a non-blocking TCP connection, made from this machine. Raises OSError."""
+        """Open a non-blocking TCP connection directly from this machine. Raises OSError."""
         sock = await asyncio.to_thread(socket.create_connection, (address, port), timeout_s)
         sock.setblocking(False)
         return sock
 
     async def add_host(self, name: str, address: str, *, power: bool = True) -> AgentHost:
-        """Raise UnavailableError."""
         self._refuse()
 
     async def remove_host(self, name: str) -> None:
-        """Raise UnavailableError."""
         self._refuse()
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Raise UnavailableError."""
         self._refuse()
 
     async def publish(self, name: str, address: str, target_port: int, port: int | None) -> PublishedPort:
-        """Raise UnavailableError."""
         self._refuse()
 
     async def preload(self, modules: Sequence[str]) -> None:
-        """Do nothing: no process of ours could import for its hosts."""
+        """Do nothing: an attached lab has no init process in which to import modules."""
 
     async def release(self) -> None:
-        """Do nothing: it is nobody's child."""
+        """Do nothing: an attached cluster already outlives this process."""
 
     async def leftovers(self) -> list[str]:
-        """Return what is left of it: nothing was made."""
+        """Return an empty list: Outlast created nothing but the lab's directory."""
         return []
 
     async def destroy(self) -> None:
-        """Forget it."""
+        """Delete the lab's directory. The cluster itself is not affected."""
         await asyncio.to_thread(remove_tree, self.folder)
 
     def _refuse(self) -> NoReturn:

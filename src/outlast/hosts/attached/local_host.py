@@ -1,4 +1,4 @@
-"""The tool's own machine as the host of an attached cluster's clients."""
+"""Runs the clients of an attached cluster directly on the machine that runs Outlast."""
 
 from __future__ import annotations
 
@@ -21,27 +21,30 @@ POLL_S: Final = 0.01
 
 
 class LocalProcess(HostProcess):
-    """A child of the tool."""
+    """A child process of Outlast."""
 
     def __init__(self, child: subprocess.Popen[bytes]) -> None:
         self.pid = child.pid
         self._child = child
 
     async def wait(self, timeout_s: float | None) -> int:
-        """Return its exit status. Raises TimeoutError."""
+        """Wait for the process and return its exit status. Raises TimeoutError."""
         async with asyncio.timeout(timeout_s):
             while (code := self._child.poll()) is None:  # noqa: ASYNC110 - a Popen has no event to wait for
                 await asyncio.sleep(POLL_S)
         return code
 
     def forget(self) -> None:
-        """Kill it if it still runs."""
+        """Kill the process if it is still running."""
         self._child.kill()
         self._child.wait()
 
 
 class LocalHost(AgentHost):
-    """Runs programs in the user's environment, where libpq finds their passwords. They end when the tool dies."""
+    """Runs programs in the user's environment, so that libpq finds the user's passwords.
+
+    The programs receive SIGTERM when Outlast exits.
+    """
 
     def __init__(self, lab_folder: Path, name: str) -> None:
         super().__init__(lab_folder, name, "")
@@ -56,7 +59,7 @@ class LocalHost(AgentHost):
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Signal those of pids that this host started and that still run; returns them."""
+        """Signal the given pids that this host spawned and that are still running, and return them."""
         running = [child for pid, child in self._children.items() if pid in pids and child.poll() is None]
         for child in running:
             child.send_signal(number)
@@ -70,7 +73,7 @@ class LocalHost(AgentHost):
                 stdout=fds[1],
                 stderr=fds[2],
                 env={**os.environ, **(program.env or {})},
-                start_new_session=True,  # Ctrl-C is for the tool, which stops its clients in order
+                start_new_session=True,  # Ctrl-C must reach only Outlast, which stops its clients cleanly
                 preexec_fn=partial(syscalls.die_with_parent, signals.SIGTERM),
             )
         except OSError as error:

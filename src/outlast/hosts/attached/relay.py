@@ -1,7 +1,8 @@
-"""TCP connections carried over one pair of pipes. One file, standard library only, Python 3.9 or newer.
+"""Multiplexes TCP connections over a pair of pipes. One file, standard library only, Python 3.9 or newer.
 
-Both ends use this module. The far end receives it over stdin, as the agent does; it opens the connections that it is
-asked for, listens nowhere, writes no file, and ends when the pipe closes or falls silent.
+Both ends use this module. The remote end receives its source over stdin, as the agent in carried.py does. It
+opens the connections that it is asked for, never listens on a port or writes a file, and exits when the pipe
+closes or stays silent for too long.
 """
 
 from __future__ import annotations
@@ -19,15 +20,23 @@ GREETING = b"outlast-relay 1\n"
 OPEN, DATA, CLOSE, PING = range(4)
 CHUNK_BYTES = 1 << 16
 BACKLOG_BYTES = 1 << 18
-"""The far end's memory is limited, and a large result may arrive faster than the pipe takes it."""
+"""The amount of buffered output at which the remote end stops reading from its connections.
+
+Its memory is limited, and a large query result may arrive faster than the pipe can carry it.
+"""
 _HEADER = struct.Struct("!BII")
-"""Kind, channel, length of the payload. That of OPEN is JSON: [host, port, TCP_USER_TIMEOUT in ms]."""
+"""A frame header: kind, channel and payload length.
+
+OPEN's payload is JSON: [host, port, TCP_USER_TIMEOUT in ms].
+"""
 
 
 class Multiplexer:
-    """One end of the pipes. Channels have no flow control: database clients wait for each answer.
+    """One end of the pipes. There is no per-channel flow control, because database clients wait for each response.
 
-    frames: how many it has received. may_send: while it is clear, no connection is read.
+    Attributes:
+        frames: The number of frames received so far.
+        may_send: Cleared to pause reading from all connections.
     """
 
     def __init__(self, incoming: asyncio.StreamReader, write: Callable[[bytes], None]) -> None:
@@ -42,7 +51,10 @@ class Multiplexer:
         self._write(_HEADER.pack(kind, channel, len(payload)) + payload)
 
     async def receive(self) -> tuple[int, int, bytes]:
-        """Pass data on to the channels until an OPEN or a PING arrives, and return that. Raises EOFError."""
+        """Dispatch frames to their channels until an OPEN or PING arrives, then return that frame.
+
+        Raises EOFError.
+        """
         while True:
             kind, channel, length = _HEADER.unpack(await self._incoming.readexactly(_HEADER.size))
             payload = await self._incoming.readexactly(length)
@@ -50,10 +62,10 @@ class Multiplexer:
             if kind in (OPEN, PING):
                 return kind, channel, payload
             if channel in self.channels:
-                self.channels[channel].put_nowait(payload)  # that of CLOSE is empty
+                self.channels[channel].put_nowait(payload)  # CLOSE has an empty payload, which means EOF
 
     async def splice(self, channel: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Copy between a channel and a connection until either ends; then close both."""
+        """Copy data in both directions between a channel and a connection until either closes, then close both."""
         queue = self.channels[channel]
 
         async def upload() -> None:
@@ -73,7 +85,7 @@ class Multiplexer:
             self.close(channel)
 
     def close(self, channel: int) -> None:
-        """Forget a channel, and tell the other end."""
+        """Remove a channel and send CLOSE to the other end."""
         del self.channels[channel]
         self.send(CLOSE, channel)
 
@@ -91,7 +103,8 @@ async def _connect(pipes: Multiplexer, channel: int, host: str, port: int, timeo
 async def _serve(silence_s: float) -> None:
     incoming, loop = asyncio.StreamReader(), asyncio.get_running_loop()
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(incoming), sys.stdin.buffer)
-    # Not asyncio's pipe transport: under sshd stdin and stdout can be one socket, and it takes input for a hang-up.
+    # Do not use asyncio's write pipe transport. Under sshd, stdin and stdout can be the same socket, and the
+    # transport then mistakes incoming data for a hang-up.
     outgoing = bytearray()
 
     def flush() -> None:

@@ -1,4 +1,4 @@
-"""Ways into a machine that is not ours, and the tool's end of the conversation with the agent carried there."""
+"""Runs commands on a remote machine, and provides the client for the remote agent in carried.py."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from outlast.pace import scaled
 
 DOCKER: Final = "docker://"
 SILENCE_S: Final = 30.0
-"""After so long without a word from the tool, an agent undoes everything. It is never scaled."""
+"""The agent undoes every fault if it receives nothing from Outlast for this long. This timeout is never scaled."""
 HEARTBEAT_S: Final = 1.0
 ANSWER_TIMEOUT_S: Final = 15.0
 CLOCK_SAMPLES: Final = 8
@@ -42,7 +42,11 @@ _BOOT: Final = (
 
 @dataclass(frozen=True, slots=True)
 class MachineAccess:
-    """How to run a command on a machine. via: ``ssh://USER@HOST:PORT``, ``docker://CONTAINER``, or an argv prefix."""
+    """Describes how to run a command on a remote machine.
+
+    Attributes:
+        via: ``ssh://USER@HOST:PORT``, ``docker://CONTAINER``, or arguments to put in front of the command.
+    """
 
     via: str | Sequence[str]
     python: str = "python3"
@@ -53,23 +57,27 @@ class MachineAccess:
     privileged: bool = True
 
     def command(self, argv: Sequence[str]) -> list[str]:
-        """Return the local command that runs argv there. It never prompts."""
+        """Return the local command line that runs ``argv`` on the remote machine. ssh and sudo never prompt."""
         words = ["sudo", "-n", "--", *argv] if self.sudo else list(argv)
         if not isinstance(self.via, str):
             return [*self.via, *words]
         if self.via.startswith(DOCKER):
             rights = ("--user=0", f"--privileged={str(self.privileged).lower()}")
             return ["docker", "exec", "-i", *rights, self.via.removeprefix(DOCKER), *argv]
-        return [*_SSH, *self.ssh_options, "--", self.via, shlex.join(words)]  # sshd hands it to a shell
+        return [*_SSH, *self.ssh_options, "--", self.via, shlex.join(words)]  # sshd passes it to a shell
 
     async def carry(self, name: str, program: ModuleType) -> asyncio.subprocess.Process:
-        """Run a module of ours there, sent over stdin. name: the machine's, for errors. Raises HostError."""
+        """Start a Python module on the remote machine, by sending its source over stdin. Raises HostError.
+
+        Args:
+            name: The machine's name, for error messages.
+        """
         source = inspect.getsource(program).encode()
         python = [self.python, "-I", "-S", "-B", "-c", _BOOT.format(len(source))]
         argv = self.command([*python, "outlast-agent", str(self.silence_s), *self.journal_folders])
         pipe = asyncio.subprocess.PIPE
         try:
-            # In a session of its own, so that Ctrl-C leaves the connection up for healing.
+            # Use a new session, so that Ctrl-C does not kill the connection that is needed to heal faults.
             process = await asyncio.create_subprocess_exec(
                 *argv, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True, limit=1 << 22
             )
@@ -81,7 +89,11 @@ class MachineAccess:
 
 
 class CarriedAgent:
-    """An agent that runs on a machine. name: the machine's, for errors."""
+    """The client for an agent that is running on a remote machine.
+
+    Attributes:
+        name: The machine's name, for error messages.
+    """
 
     def __init__(self, name: str, process: asyncio.subprocess.Process) -> None:
         assert process.stdin is not None and process.stdout is not None and process.stderr is not None
@@ -96,13 +108,14 @@ class CarriedAgent:
 
     @classmethod
     async def start(cls, name: str, access: MachineAccess) -> CarriedAgent:
-        """Carry the agent to a machine. Raises HostError with what ssh, sudo or the shell there said."""
+        """Start the agent on a machine. Raises HostError with the output of ssh, sudo or the remote shell."""
         agent = cls(name, await access.carry(name, carried))
         try:
             await agent._exchange(0, b"", 0)
         except HostError as error:
             said = await agent.close()
-            if access.privileged and "unable to apply caps" in said:  # a Docker daemon that lacks some itself
+            # A Docker daemon that itself lacks some capabilities cannot run a privileged command.
+            if access.privileged and "unable to apply caps" in said:
                 return await cls.start(name, replace(access, privileged=False))
             raise HostError(f"{name}: the agent did not start: {said}" if said else error.message) from error
         agent._heart = asyncio.create_task(agent._beat())
@@ -114,14 +127,19 @@ class CarriedAgent:
         return not self._listener.done() and not self._input.is_closing()
 
     async def ask(self, op: str, takes_s: float = 0.0, **arguments: object) -> Any:
-        """Call a function of the agent. takes_s: how long it may work. Raises HostError."""
+        """Call a function in the agent and return its result. Raises HostError.
+
+        Args:
+            takes_s: How long the function may run. This is added to the timeout for the reply.
+        """
         number = next(self._numbers)
         return await self._exchange(number, json.dumps([number, op, arguments]).encode() + b"\n", takes_s)
 
     async def clock_offset(self) -> tuple[float, float]:
-        """Return how far the machine's wall clock is ahead of ours, and the bound of the error, in seconds.
+        """Return how far the remote wall clock is ahead of the local one, and the maximum error, both in seconds.
 
-        Of several round trips the shortest counts, and half of it is the bound. Source: Cristian's algorithm.
+        Of several samples, the one with the shortest round trip is used. The maximum error is half of that
+        round trip. Source: Cristian's algorithm.
         """
         samples = []
         for _ in range(CLOCK_SAMPLES):
@@ -130,7 +148,10 @@ class CarriedAgent:
         return min(samples, key=lambda sample: sample[1])
 
     async def close(self) -> str:
-        """Let the agent undo what is left and end. Returns the transport's last words."""
+        """Close the connection, which makes the agent undo any remaining faults and exit.
+
+        Returns the end of the transport's error output.
+        """
         self._input.close()
         await asyncio.wait([self._listener, self._errors], timeout=scaled(carried.WAIT_S))
         said = (self._errors.result() if self._errors.done() else b"") or self._last_line
@@ -155,7 +176,7 @@ class CarriedAgent:
             del self._replies[number]
         if not reply.done():
             what = f"did not respond within {timeout_s:g} s" if self.is_connected else "is disconnected"
-            self._input.close()  # no more heartbeats: if it lives, it undoes everything
+            self._input.close()  # stop the heartbeats, so that the agent undoes its faults if it is alive
             raise HostError(f"{self.name}: the agent {what}")
         error, result = reply.result()
         if error is not None:

@@ -1,4 +1,4 @@
-"""Connections that start on this machine's loopback and leave from another machine: the tool's end of relay.py."""
+"""Forwards connections from this machine's loopback through a remote machine. This is the local end of relay.py."""
 
 from __future__ import annotations
 
@@ -18,12 +18,17 @@ from outlast.pace import scaled
 
 PING_S: Final = 0.25
 STALL_S: Final = 1.5
-"""A tunnel that is silent for longer may have made an outage that the cluster did not."""
+"""If the tunnel is silent for longer than this, an observed outage may be the tunnel's and not the cluster's."""
 LOST_S: Final = 5.0
 
 
 class _NoRelayError(HostError):
-    """The relay did not start. output: of the far end. lacks_python: its Python is too old, or cannot start."""
+    """The relay did not start.
+
+    Attributes:
+        output: The output of the remote command.
+        lacks_python: Whether the remote Python is too old or failed to start.
+    """
 
     def __init__(self, name: str, output: str) -> None:
         super().__init__(f"{name}: the relay did not start: {output}")
@@ -32,9 +37,12 @@ class _NoRelayError(HostError):
 
 
 class Tunnel:
-    """The way to one machine. trouble: why what went through it proves nothing, "" while all is well.
+    """A tunnel to one remote machine.
 
-    report: called with each trouble.
+    Attributes:
+        trouble: The latest stall or loss of the tunnel, which makes measurements through it unreliable. Empty
+            if there has been none.
+        report: Called with the description of each such problem.
     """
 
     def __init__(self, name: str, process: asyncio.subprocess.Process) -> None:
@@ -49,13 +57,13 @@ class Tunnel:
 
     @classmethod
     async def open(cls, name: str, access: MachineAccess) -> Tunnel:
-        """Carry the relay to a machine. Raises HostError with what ssh or the shell there said."""
+        """Start the relay on a machine. Raises HostError with the output of ssh or the remote shell."""
         process = await access.carry(name, relay)
         assert process.stdout is not None and process.stderr is not None
         said = b"no answer"
         try:
             async with asyncio.timeout(scaled(ANSWER_TIMEOUT_S)):
-                async for said in process.stdout:  # a login script may speak first
+                async for said in process.stdout:  # a login script may print something first
                     if said == relay.GREETING:
                         return cls(name, process)
                 said = await process.stderr.read() or said
@@ -72,12 +80,12 @@ class Tunnel:
 
     @property
     def is_lost(self) -> bool:
-        """Whether it has ended, or has been silent for too long to come back."""
+        """Whether the relay has exited, or has been silent for so long that the tunnel was given up."""
         return self._watcher.done()
 
     @property
     def is_in_use(self) -> bool:
-        """Whether it carries a connection."""
+        """Whether any connection is open through the tunnel."""
         return bool(self._pipes.channels)
 
     async def carry(
@@ -88,7 +96,10 @@ class Tunnel:
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> None:
-        """Join a connection with a new one from the other machine, until either ends. See ``forward``."""
+        """Forward one local connection to ``host:port`` through the tunnel, until either side closes it.
+
+        See ``forward`` for the arguments.
+        """
         if self.is_lost:
             writer.close()
             return
@@ -98,9 +109,13 @@ class Tunnel:
         await self._pipes.splice(channel, reader, writer)
 
     async def forward(self, host: str, port: int, timeout_ms: int) -> str:
-        """Return a loopback address whose port leads to host and port, as the other machine resolves and reaches them.
+        """Listen on a loopback address that forwards to ``host:port``, and return that address. Raises HostError.
 
-        The port stays the same, since password files go by it. timeout_ms: TCP_USER_TIMEOUT there. Raises HostError.
+        The remote machine resolves ``host`` and connects to it. The local port is the same as the remote one,
+        because entries in password files are matched by port.
+
+        Args:
+            timeout_ms: The connect timeout and TCP_USER_TIMEOUT of the remote connection.
         """
         if (host, port) not in self._listeners:
             address = "127." + ".".join(str(1 + secrets.randbelow(254)) for _ in range(3))
@@ -115,7 +130,7 @@ class Tunnel:
         return str(self._listeners[host, port].sockets[0].getsockname()[0])
 
     async def close(self) -> None:
-        """End all connections, and the relay."""
+        """Close all connections and stop the relay."""
         self._watcher.cancel()
         await asyncio.wait([self._watcher])
         self._input.close()
@@ -142,7 +157,11 @@ class Tunnel:
                 await self._pipes.receive()
 
     async def _watch(self) -> None:
-        """Ping until the far end is gone. A stall of this process counts too: its clients have waited as long."""
+        """Ping the relay until it is lost, and report stalls.
+
+        A stall of this process also counts, because the clients that use the tunnel were delayed just as
+        long.
+        """
         receiving, loop = asyncio.create_task(self._receive()), asyncio.get_running_loop()
         heard_at, frames, silent_pings = loop.time(), 0, 0
         try:
