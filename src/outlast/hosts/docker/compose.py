@@ -1,6 +1,7 @@
-"""Somebody's Docker Compose project: its containers as the daemon shows them, and Compose itself to start it.
+"""Inspects a user's Docker Compose project through the daemon, and starts it by running Compose.
 
-Source: the labels that Compose sets, in the Compose Specification ("labels" of services, networks and volumes).
+Source: the labels that Compose sets, in the Compose Specification ("labels" of services, networks and
+volumes).
 """
 
 from __future__ import annotations
@@ -32,8 +33,13 @@ START_TIMEOUT_S: Final = 1800.0
 
 @dataclass(frozen=True, slots=True)
 class ProjectContainer:
-    """A running container. service: with its number where the service is scaled. ports: host and port at which each
-    exposed one is published, or None. commands: the command lines of its processes."""
+    """A running container of a Compose project.
+
+    Attributes:
+        service: The service name. In a scaled service, every container but the first has its number appended.
+        ports: For each exposed TCP port, the host and port at which it is published, or None.
+        commands: The command lines of the container's processes.
+    """
 
     name: str
     service: str
@@ -44,11 +50,11 @@ class ProjectContainer:
 
 
 def containers(project: str) -> list[ProjectContainer]:
-    """Return a project's running containers, by name. Raises UnavailableError without a daemon."""
+    """Return a project's running containers, sorted by name. Raises UnavailableError without a daemon."""
     wanted = {"label": [f"{PROJECT}={project}", "com.docker.compose.oneoff=False"]}
     found = []
     for listed in ask_now(f"project {project}", methodcaller("containers", filters=wanted)):
-        with contextlib.suppress(HostError):  # it has just ended
+        with contextlib.suppress(HostError):  # the container has just exited
             details = ask_now(project, methodcaller("inspect_container", listed["Id"]))
             processes = ask_now(project, methodcaller("top", listed["Id"], "-eww -o pid,args"))["Processes"]
             found.append(_container(details, tuple(row[-1] for row in processes or ())))
@@ -78,7 +84,7 @@ def _published(binding: Mapping[str, str]) -> tuple[str, int]:
 
 
 def read_file(container: ProjectContainer, path: str) -> bytes:
-    """Return a small file of a container. Raises HostError."""
+    """Return the contents of a small file in a container. Raises HostError."""
     return ask_now(
         container.name,
         lambda daemon: bytes(
@@ -88,11 +94,11 @@ def read_file(container: ProjectContainer, path: str) -> bytes:
 
 
 def resources(project: str) -> list[str]:
-    """Return all that the daemon has of a project, as "KIND NAME"."""
+    """Return a project's containers, networks and volumes, each as "KIND NAME"."""
     wanted = {"label": f"{PROJECT}={project}"}
 
     def listed(daemon: Any) -> list[str]:
-        # A container's further names, /OTHER/ALIAS, are links to it.
+        # Skip names of the form /OTHER/ALIAS, which are only links to a container.
         names = (name for one in daemon.containers(all=True, filters=wanted) for name in one["Names"])
         return [
             *(f"container {name[1:]}" for name in names if name.count("/") == 1),
@@ -104,14 +110,20 @@ def resources(project: str) -> list[str]:
 
 
 def record_start(lab_folder: Path, project: str, before: list[str]) -> None:
-    """Record that a lab is about to start a project. before: the resources that it has already."""
+    """Record that a lab is about to start a project.
+
+    ``before`` lists the resources that the project already has.
+    """
     write_atomic(
         lab_folder / STARTED_PROJECT, json.dumps({"project": project, "daemon": address(), "before": before})
     )
 
 
 async def undo_start(lab_folder: Path) -> tuple[list[str], list[str]]:
-    """Remove what a lab's project has gained since record_start. Returns that, and what is left of it."""
+    """Remove the resources that a lab's project has gained since ``record_start``.
+
+    Returns the resources that were to be removed, and those that still remain afterwards.
+    """
     record = json.loads((lab_folder / STARTED_PROJECT).read_text())
     choose(record["daemon"])
 
@@ -125,7 +137,10 @@ async def undo_start(lab_folder: Path) -> tuple[list[str], list[str]]:
 
 
 def _remove(resource: str) -> None:
-    """Remove one of a project's resources. A container is stopped first, as its files may stay. Raises HostError."""
+    """Remove one of a project's resources. Raises HostError.
+
+    A container is stopped cleanly first, because its files may outlive it.
+    """
     kind, name = resource.split()
     with contextlib.suppress(MissingError):
         if kind == "container":
@@ -136,19 +151,19 @@ def _remove(resource: str) -> None:
 
 
 def project_of(file: Path) -> str:
-    """Return the name that Compose gives a file's project. Raises ConfigError with what Compose says against it."""
+    """Return the project name that Compose uses for a file. Raises ConfigError if Compose rejects the file."""
     if not os.access(file, os.R_OK):
         raise ConfigError("the file does not exist or is not readable", file=str(file))
     if named := re.search(r"^name: \W?([\w-]+)", _compose(file, TIMEOUT_S, "config"), re.MULTILINE):
         return named[1]
-    # Compose 1 does not print it.
+    # Compose 1 does not print the project name, so derive it in the same way as Compose does.
     return re.sub(
         r"[^-_a-z0-9]", "", os.environ.get("COMPOSE_PROJECT_NAME", file.resolve().parent.name).lower()
     )
 
 
 def start(file: Path, project: str) -> None:
-    """Start a file's project, as ``docker compose up --detach``. Raises ConfigError with Compose's last line."""
+    """Start a project with ``docker compose up --detach``. Raises ConfigError with Compose's last error line."""
     _compose(file, START_TIMEOUT_S, f"--project-name={project}", "up", "--detach")
 
 
@@ -165,7 +180,7 @@ def _compose(file: Path, timeout_s: float, *words: str) -> str:
 
 @cache
 def program() -> tuple[str, ...]:
-    """Return the command of Compose: the plugin, else the program of its own. Raises UnavailableError."""
+    """Return the Compose command: ``docker compose``, else ``docker-compose``. Raises UnavailableError."""
     for command in (("docker", "compose"), ("docker-compose",)):
         if shutil.which(command[0]) and _run([*command, "version"], TIMEOUT_S).returncode == 0:
             return command

@@ -1,4 +1,4 @@
-"""One container of a lab: made, started, awaited, killed. Its labels say whose it is."""
+"""Creates, starts, kills and removes a lab's containers. Labels identify the lab that owns each container."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ from outlast.pace import scaled, scaled_deadline_ns
 
 LAB_LABEL: Final = "org.outlast.lab"
 FOLDER_LABEL: Final = "org.outlast.folder"
-"""The lab's folder: labs of one name may be in several state folders."""
+"""The label that holds the lab's directory, because labs in different state directories can share a name."""
 
 HEALTH: Final = {"interval": 15 * 10**9, "timeout": 5 * 10**9, "retries": 2, "start_period": 60 * 10**9}
-"""How Docker asks for a container's health, in nanoseconds. Each look takes some 75 ms of a core."""
+"""Docker's health check settings, with times in nanoseconds. Each check uses about 75 ms of CPU time."""
 
 START_TIMEOUT_S: Final = 20.0
 _PEER: Final = struct.Struct("=iII")  # ucred of unix(7): pid, uid, gid
@@ -41,11 +41,16 @@ _CONNECT_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class ContainerPlan:
-    """What a container is to be.
+    """The specification of a container.
 
-    folder: where its agent serves; it and writable can be written to. role: "" for a host. ports: at which of the
-    machine's Docker publishes each of its own. has_own_files: the image is a real one, not the machine's files.
-    followed: folders whose mounts, present and future, it sees.
+    Attributes:
+        folder: The directory that holds the agent's socket. It is mounted writable.
+        writable: Other directories to mount writable.
+        role: "lab" for the lab's own container, or "" for a host.
+        ports: A mapping from each container port to the port on the machine at which Docker publishes it.
+        followed: Directories whose submounts, both present and future, are visible in the container.
+        has_own_files: Whether the image is a real one, as opposed to the empty image that mounts the
+            machine's files.
     """
 
     name: str
@@ -63,17 +68,20 @@ class ContainerPlan:
 
 
 def labels(lab_folder: Path) -> dict[str, str]:
-    """Return the labels of all that belongs to a lab."""
+    """Return the labels to put on every Docker object that belongs to a lab."""
     return {LAB_LABEL: lab_folder.name, FOLDER_LABEL: str(lab_folder)}
 
 
 def of_lab(lab_folder: Path) -> dict[str, list[str]]:
-    """Return the daemon's filter for all that belongs to a lab."""
+    """Return the Docker API filter that selects a lab's objects."""
     return {"label": [f"{name}={value}" for name, value in labels(lab_folder).items()]}
 
 
 async def find(plan: ContainerPlan) -> str | None:
-    """Return the id of a lab's container, None when there is none; somebody else's of that name is none."""
+    """Return the id of the planned container, or None if it does not exist.
+
+    A container that has the same name but lacks the lab's labels is ignored.
+    """
     wanted = {
         "name": [f"^/{plan.name}$"],
         "label": [f"{name}={value}" for name, value in plan.labels.items()],
@@ -83,13 +91,14 @@ async def find(plan: ContainerPlan) -> str | None:
 
 
 async def start(plan: ContainerPlan) -> None:
-    """Start a container, made first when there is none, and wait until its agent answers.
+    """Start a container, creating it if necessary, and wait until its agent accepts connections.
 
-    Raises UnavailableError when somebody else's has its name, HostError.
+    Raises UnavailableError if a container outside this lab has the same name, and HostError for other
+    failures.
     """
     try:
         own = await find(plan) or await make(plan)
-    except MissingError:  # the image: somebody has removed it
+    except MissingError:  # the image has been removed
         if plan.has_own_files:
             raise
         await machine_image()
@@ -99,7 +108,7 @@ async def start(plan: ContainerPlan) -> None:
 
 
 async def kill(plan: ContainerPlan) -> None:
-    """End everything in a container at once; one that has ended, or is gone, is well."""
+    """Kill all processes in a container at once. It is not an error if the container is stopped or missing."""
     if (own := await find(plan)) is None:
         return
     with contextlib.suppress(MissingError):
@@ -111,7 +120,7 @@ async def kill(plan: ContainerPlan) -> None:
 
 
 async def make(plan: ContainerPlan) -> str:
-    """Make a container and return its id; it does not run yet."""
+    """Create a container without starting it, and return its id."""
     visible = (interpreter.binds() if plan.has_own_files else _machine_binds(plan)) | {
         cache_folder(): cache_folder()
     }
@@ -149,7 +158,8 @@ async def make(plan: ContainerPlan) -> str:
                 tmpfs={"/run": "mode=0755,exec", "/tmp": "mode=1777,exec"},
                 shm_size="1g",
                 cap_add=["NET_ADMIN"],
-                # PostgreSQL refuses to be root, so it gets a user namespace of its own; Docker's filter forbids those.
+                # PostgreSQL refuses to run as root, so it gets its own user namespace. Docker's default
+                # seccomp profile forbids creating one.
                 security_opt=["seccomp=unconfined"],
             ),
             networking_config=daemon.create_networking_config(
@@ -172,23 +182,24 @@ def _machine_binds(plan: ContainerPlan) -> dict[Path, Path]:
 
 
 async def remove(*ids: str) -> None:
-    """Remove containers by id, running or not, all at once; one that is gone is well."""
+    """Force-remove containers by id, in parallel. Containers that no longer exist are ignored."""
 
     def remove_one(own: str) -> None:
         with contextlib.suppress(MissingError):
             ask_now("removing a container", lambda daemon: daemon.remove_container(own, force=True, v=True))
 
-    with ThreadPoolExecutor(len(ids) or 1) as threads:  # asyncio's own are fewer than a lab has containers
+    # asyncio's default pool can have fewer threads than a lab has containers.
+    with ThreadPoolExecutor(len(ids) or 1) as threads:
         await asyncio.gather(*(asyncio.wrap_future(threads.submit(remove_one, own)) for own in ids))
 
 
 def answers(folder: Path) -> bool:
-    """Whether an agent serves in a folder."""
+    """Return whether an agent is listening on the socket in this directory."""
     return agent_pid(folder) is not None
 
 
 def agent_pid(folder: Path) -> int | None:
-    """Return the machine's pid of the agent that serves in a folder, None when none does."""
+    """Return the pid, on the machine, of the agent that listens in this directory, or None if there is none."""
     try:
         with messages.connect(folder / INIT_SOCKET, scaled(_CONNECT_TIMEOUT_S)) as line:
             return int(_PEER.unpack(line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _PEER.size))[0])
@@ -197,7 +208,7 @@ def agent_pid(folder: Path) -> int | None:
 
 
 async def _answers(plan: ContainerPlan) -> None:
-    """Wait until a container's agent answers. Raises HostError with its own words when it ends instead."""
+    """Wait until a container's agent accepts connections. If the container exits, raise HostError with its log."""
     deadline = scaled_deadline_ns(START_TIMEOUT_S)
     look_ns = now_ns()
     while not answers(plan.folder):

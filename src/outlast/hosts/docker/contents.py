@@ -1,4 +1,7 @@
-"""What an image holds, found out by running commands in it. An image never changes, so answers are cached by its id."""
+"""Inspects the contents of an image by running commands in it.
+
+Images are immutable, so results are cached by id.
+"""
 
 from __future__ import annotations
 
@@ -28,16 +31,19 @@ done
 
 @cache
 def files(image: str) -> tuple[Path, ...]:
-    """Return an image's programs, those on its PATH first, and PostgreSQL's libraries. Raises UnavailableError."""
+    """Return the paths of an image's programs and PostgreSQL libraries. Raises UnavailableError.
+
+    Programs on the image's PATH come first.
+    """
     return tuple(map(Path, dict.fromkeys(output(image, "/bin/sh", "-c", _LIST).splitlines())))
 
 
 def output(image: str, *argv: str) -> str:
-    """Return what a command prints in an image, without a network. Half a second the first time.
+    """Run a command in an image, without a network, and return its output. An uncached call takes about 0.5 s.
 
-    Raises UnavailableError when there is no daemon or no such image, or the command cannot run there.
+    Raises UnavailableError if there is no daemon or no such image, or if the command cannot run in the image.
     """
-    if interpreter.is_mounted():  # this is the image, and no daemon is in reach
+    if interpreter.is_mounted():  # already running in the image, where no daemon is reachable
         done = subprocess.run(argv, capture_output=True, text=True, timeout=scaled(TIMEOUT_S), check=False)
         return done.stdout + done.stderr
     pinned = image_id(image)
@@ -57,7 +63,7 @@ def output(image: str, *argv: str) -> str:
 
 
 def _run(daemon: Any, image: str, argv: tuple[str, ...]) -> str:
-    """Run a container that the daemon removes by itself, even if this process is killed meanwhile."""
+    """Run a command in a container that the daemon removes automatically, even if this process is killed."""
     config = daemon.create_host_config(
         network_mode="none", auto_remove=True, read_only=True, cap_drop=["ALL"]
     )
@@ -66,7 +72,7 @@ def _run(daemon: Any, image: str, argv: tuple[str, ...]) -> str:
         daemon.start(made)
         try:
             daemon.wait(made, timeout=scaled(TIMEOUT_S), condition="removed")
-        except OSError:  # it is gone already, or it hangs
+        except OSError:  # the container is already gone, or it hangs
             with contextlib.suppress(MissingError):
                 ask_now(
                     "removing a container", lambda _daemon: daemon.remove_container(made, force=True, v=True)

@@ -1,4 +1,4 @@
-"""The Docker daemon: asked through its API, its errors in one line with what to do."""
+"""Calls the Docker daemon's API, and turns its errors into one-line messages with hints."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from outlast.hosts.ports import port_holder
 from outlast.pace import scaled
 
 API_MIN: Final = "1.40"
-"""Docker 19.03: the first that mounts a folder without what is mounted below it."""
+"""The API of Docker 19.03, the first release that supports non-recursive bind mounts."""
 
 FREE_BYTES_MIN: Final = 8 << 20
 TIMEOUT_S: Final = 30.0
@@ -28,22 +28,25 @@ _TAKEN_PORT: Final = re.compile(r"127\.0\.0\.1:(\d+)\b.*(?:already allocated|alr
 
 
 def address() -> str:
-    """Return what choose takes to find the present daemon again. Raises UnavailableError for a missing context."""
+    """Return a reference to the current daemon, for ``choose``. Raises UnavailableError for a missing context."""
     return endpoint.current().reference
 
 
 def choose(where: str) -> None:
-    """Ask the daemon at an address from now on: the one that a lab was made by, whatever this shell says."""
+    """Use this daemon from now on, overriding the user's environment.
+
+    A lab must be managed by the daemon that created it, even if the user has since selected another one.
+    """
     endpoint.select(where)
 
 
 def daemon() -> Any:
-    """Return the daemon that the docker CLI would use. Raises UnavailableError saying what to do."""
+    """Return a client for the daemon that the docker CLI would use. Raises UnavailableError."""
     return _daemon(endpoint.current())
 
 
 def require_local() -> None:
-    """Raise UnavailableError when the daemon's address is another machine's."""
+    """Raise UnavailableError if the daemon is on another machine."""
     require("docker")
     if not endpoint.current().is_local():
         raise _elsewhere("is not local to this machine")
@@ -59,7 +62,7 @@ def _elsewhere(why: str) -> UnavailableError:
 
 
 def require_daemon() -> None:
-    """Raise UnavailableError, saying what to do, unless this user can have labs of containers here."""
+    """Raise UnavailableError unless this user can run Docker labs on this machine."""
     require_local()
     daemon()
     if os.geteuid() != 0:
@@ -70,7 +73,8 @@ def require_daemon() -> None:
     info = ask_now("querying the Docker daemon", lambda daemon: daemon.info())
     if (kernel := info.get("KernelVersion")) and kernel != os.uname().release:
         raise _elsewhere(f"runs on a different kernel ({kernel}), as Docker Desktop does")
-    # Asked first: a daemon that cannot store a new network leaves its bridge, and its route, on the machine.
+    # Check for free space in advance. A daemon that fails to store a new network leaves that network's bridge
+    # and route behind on the machine.
     data = Path(info["DockerRootDir"])
     if data.is_dir() and shutil.disk_usage(data).free < FREE_BYTES_MIN:
         raise refusal(str(data), "no space left")
@@ -96,7 +100,7 @@ def _daemon(where: endpoint.Endpoint) -> Any:
 
 
 def _connection(where: endpoint.Endpoint) -> dict[str, Any]:
-    """Return the SDK's arguments for a daemon. The DOCKER_TLS_* variables apply only outside a context."""
+    """Return the Docker SDK's connection arguments. The DOCKER_TLS_* variables apply only outside a context."""
     from docker.tls import TLSConfig
     from docker.utils import kwargs_from_env
 
@@ -125,7 +129,16 @@ def _unreachable(said: str) -> UnavailableError:
 
 
 def ask_now(what: str, call: Callable[[Any], T]) -> T:
-    """Ask the daemon something. what: for errors. Raises HostError, or UnavailableError when it does not answer."""
+    """Call ``call`` with the Docker API client, and translate its errors.
+
+    Args:
+        what: The object or action concerned, for error messages.
+
+    Raises:
+        HostError: The daemon rejected the request. This is a MissingError if the object does not exist.
+        UnavailableError: The daemon did not respond, or rejected the request for a reason that the user can
+            fix.
+    """
     client = daemon()
     from docker.errors import APIError, NotFound
     from requests.exceptions import RequestException
@@ -144,16 +157,16 @@ def ask_now(what: str, call: Callable[[Any], T]) -> T:
 
 
 async def ask(what: str, call: Callable[[Any], T]) -> T:
-    """Ask the daemon something, from a coroutine."""
+    """Run ``ask_now`` in a thread."""
     return await asyncio.to_thread(ask_now, what, call)
 
 
 class MissingError(HostError):
-    """What was asked about is not there: somebody else has removed it, or it was never made."""
+    """The requested Docker object does not exist. It was removed, or was never created."""
 
 
 def refusal(what: str, said: str) -> OutlastError:
-    """Return the error for what the daemon refuses, with what to do about the refusals that people meet."""
+    """Convert an error message from the daemon into an exception, with a hint for the common errors."""
     if "Pool overlaps" in said:
         return UnavailableError(
             f"{what}: the subnet overlaps another network on this machine",

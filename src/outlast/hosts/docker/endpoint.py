@@ -1,7 +1,7 @@
-"""Which Docker daemon to use, chosen as the docker CLI does: DOCKER_HOST, DOCKER_CONTEXT, then ``currentContext``.
+"""Selects the Docker daemon as the docker CLI does: DOCKER_HOST, then DOCKER_CONTEXT, then ``currentContext``.
 
-The Python SDK's own lookup is not used, because it falls back to the default daemon when a context is missing, and to
-``~/.docker`` when DOCKER_CONFIG has no config.json.
+The Python SDK's own lookup is not used, because it falls back to the default daemon when a context is
+missing, and to ``~/.docker`` when DOCKER_CONFIG has no config.json.
 """
 
 from __future__ import annotations
@@ -30,7 +30,12 @@ _HINT: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """A daemon's address. context: the one that names it, or ""; certificates: that context's TLS files."""
+    """The address of a Docker daemon.
+
+    Attributes:
+        context: The name of the Docker context that defines this endpoint, or "" if there is none.
+        certificates: The directory of that context's TLS files.
+    """
 
     host: str
     context: str = ""
@@ -42,16 +47,16 @@ class Endpoint:
 
     @property
     def has_tls(self) -> bool:
-        """Whether its context asks for TLS."""
+        """Whether the endpoint's context requires TLS."""
         return self.host.startswith("tcp:") and (self.certificates is not None or self.skip_tls_verify)
 
     @property
     def reference(self) -> str:
-        """What ``select`` takes to find this daemon again."""
+        """A string that can be passed to ``select`` to use this daemon again."""
         return f"{_CONTEXT}{self.context}" if self.has_tls else self.host
 
     def is_local(self) -> bool:
-        """Return whether it is a unix socket or an address of this machine. Opens no connection."""
+        """Return whether this is a Unix socket or an address of this machine, without connecting to it."""
         if self.host.startswith(("unix:", "http+unix:")):
             return True
         try:
@@ -91,7 +96,10 @@ def current() -> Endpoint:
 
 
 def select(reference: str) -> None:
-    """Use the daemon of an ``Endpoint.reference`` from now on, also in child processes; "" is the default one."""
+    """Use the daemon given by an ``Endpoint.reference`` from now on, in child processes too.
+
+    An empty reference selects the default daemon.
+    """
     if reference.startswith(_CONTEXT):
         os.environ.pop(HOST_VARIABLE, None)
         os.environ[CONTEXT_VARIABLE] = reference.removeprefix(_CONTEXT)
@@ -101,7 +109,7 @@ def select(reference: str) -> None:
 
 @contextlib.contextmanager
 def selection_kept() -> Iterator[None]:
-    """Return to the user's daemon after a block that opens labs, each of which selects its own."""
+    """Restore the user's choice of daemon after the block. Opening a lab selects that lab's daemon."""
     before = {name: os.environ.get(name) for name in (HOST_VARIABLE, CONTEXT_VARIABLE)}
     try:
         yield
@@ -114,7 +122,7 @@ def selection_kept() -> Iterator[None]:
 
 
 def _read(file: Path) -> dict[str, Any] | None:
-    """Return the JSON object in a file, None when there is no such file."""
+    """Return the JSON object in a file, or None if the file does not exist."""
     hint = f"repair or remove that file, or set {HOST_VARIABLE}"
     try:
         document = json.loads(file.read_text().strip() or "{}")

@@ -1,7 +1,8 @@
-"""Notice a firewall that drops traffic between a lab's containers.
+"""Detects a firewall that drops traffic between a lab's containers.
 
-With br_netfilter loaded, as Docker has it, packets that cross a bridge pass iptables' FORWARD chain. A daemon that runs
-with ``--iptables=false``, or whose rules were flushed, has no rule there that accepts them.
+When br_netfilter is loaded, as it is with Docker, packets that cross a bridge pass through the iptables
+FORWARD chain. If the daemon runs with ``--iptables=false``, or its rules were flushed, no rule in that chain
+accepts them.
 """
 
 from __future__ import annotations
@@ -51,7 +52,8 @@ def dropping_programs() -> list[str]:
     path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     names = ["iptables-nft" if shutil.which("iptables-nft", path=path) else "iptables"]
     with contextlib.suppress(OSError):
-        if "filter" in Path("/proc/net/ip_tables_names").read_text().split():  # asking would create the table
+        # Check that the legacy table exists first, because listing it with iptables-legacy would create it.
+        if "filter" in Path("/proc/net/ip_tables_names").read_text().split():
             names.append("iptables-legacy")
     dropping = []
     for program in filter(None, (shutil.which(name, path=path) for name in names)):

@@ -1,9 +1,9 @@
-"""Whether what a container publishes answers: Docker runs this in the container, and ``docker ps`` shows the result.
+"""The container health check, which tests that every published port responds. ``docker ps`` shows the result.
 
     python health.py FOLDER ADDRESS
 
-FOLDER is the host's; its file ``published`` has a port on each line. One file and the standard library, because it runs
-every few seconds in each container.
+FOLDER is the host's directory, in which the file ``published`` lists one port per line. Docker runs this
+script repeatedly in every container, so it is a single file that imports only the standard library.
 """
 
 import os
@@ -14,18 +14,21 @@ PUBLISHED = "published"
 TIMEOUT_S = 3.0
 
 QUESTION = bytes.fromhex("00000008 04d2162f")
-"""PostgreSQL's SSLRequest. A server answers it with one byte and logs nothing; any other program takes it for nonsense
-and says so, or ends the connection. A frozen one does neither, though its kernel accepts the connection.
-Source: PostgreSQL manual, "Message Formats"."""
+"""PostgreSQL's SSLRequest, which is sent to every port.
+
+A PostgreSQL server answers with one byte and logs nothing. Any other program replies with an error or closes
+the connection. A frozen program does neither, although its kernel still accepts the connection. Source:
+PostgreSQL manual, "Message Formats".
+"""
 
 
 def trouble(folder: str, address: str) -> str:
-    """Return what of a host does not answer, in words; "" when all does."""
+    """Describe the first published port that does not respond, or return "" if they all do."""
     try:
-        with open(os.path.join(folder, PUBLISHED)) as file:  # noqa: PTH118, PTH123 - pathlib takes longer than the rest
+        with open(os.path.join(folder, PUBLISHED)) as file:  # noqa: PTH118, PTH123 - pathlib would dominate the run time
             ports = [int(line) for line in file]
     except FileNotFoundError:
-        return ""  # it publishes nothing
+        return ""  # the host publishes no ports
     for port in ports:
         try:
             with socket.create_connection((address, port), TIMEOUT_S) as connection:

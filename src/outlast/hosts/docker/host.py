@@ -1,4 +1,4 @@
-"""A host that is a container, seen from the tool."""
+"""Controls a host that runs as a Docker container."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from outlast.pace import scaled
 
 
 class ContainerDisk(LoopDisk):
-    """A disk that is mounted on the machine, at the folder that its container binds at each start."""
+    """A disk that is mounted on the machine, at the directory that the container binds each time it starts."""
 
     @property
     def _init(self) -> int | None:
@@ -27,7 +27,7 @@ class ContainerDisk(LoopDisk):
 
 
 class DockerHost(AgentHost):
-    """One container: started, killed, and cut off from within its own network."""
+    """A host that runs as a container. Its link is disconnected from inside its own network namespace."""
 
     def __init__(self, plan: ContainerPlan, name: str, *, is_on: bool) -> None:
         super().__init__(plan.folder.parent.parent, name, plan.address, is_on=is_on)
@@ -36,41 +36,44 @@ class DockerHost(AgentHost):
 
     @property
     def disk(self) -> ContainerDisk | None:
-        """The disk that holds its files, None when that is the machine's."""
+        """The dedicated disk that holds the host's files, or None if they are on the machine's disk."""
         disk = ContainerDisk(self.lab_folder, self.name)
         return disk if disk.exists else None
 
     async def power_on(self) -> None:
-        """Start the container, made anew when somebody has removed it, tie it to its lab and plug in its cable."""
+        """Start the container, tie its lifetime to the lab's, and apply the active network rules to it.
+
+        The container is recreated if it has been removed.
+        """
         await container.start(self.plan)
         if self.disk is not None:
-            self.disk.renew_pace()  # each start makes a new control group
+            self.disk.renew_pace()  # each start creates a new control group
         await ask_agent(self.lab_folder / INIT_SOCKET, {"op": "tie", "host": self.name})
         wired: Message = {"op": "attach", "host": self.name, "address": self.address}
         await ask_agent(self.lab_folder / WIRES_SOCKET, wired)
         self._is_on = True
 
     async def power_off(self) -> None:
-        """Cut the cable first, so that no peer hears the kernel close the host's connections; then kill."""
+        """Disconnect the host and then kill it, so that no peer sees the kernel close the host's connections."""
         await self.plug(False)
         with contextlib.nullcontext() if self.disk is None else self.disk.at_full_speed():
             await container.kill(self.plan)
         self._is_on = False
 
     async def discard(self) -> None:
-        """Kill its programs and delete their folders, as far as possible, before its container is removed.
+        """Kill the host's programs and delete its subdirectories, ignoring errors, before the container is removed.
 
-        Unmounting a container's root syncs the file system below it (ovl_sync_fs), which would first write all of
-        these files to disk.
+        Unmounting a container's root syncs the underlying file system (ovl_sync_fs), which would otherwise
+        write all of these files to disk first.
         """
         with contextlib.suppress(HostError, OSError):
-            async with asyncio.timeout(scaled(1.0)):  # somebody may have paused the container
+            async with asyncio.timeout(scaled(1.0)):  # the container may have been paused
                 await self.signal(signal.SIGKILL, pids=[1], tree=True)
             for folder in filter(Path.is_dir, list(self.folder.iterdir())):
                 await asyncio.to_thread(shutil.rmtree, folder, True)
 
     async def plug(self, plugged: bool) -> None:
-        """Plug the cable in, or pull it, by the packet filter of the host's own network."""
+        """Connect or disconnect the network link, using the packet filter in the host's own network namespace."""
         wanted: Message = {"op": "link", "address": self.address, "up": plugged}
         reply = await ask_agent(self.lab_folder / WIRES_SOCKET, wanted)
         if plugged and not reply["found"]:

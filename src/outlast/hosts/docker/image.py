@@ -1,7 +1,8 @@
-"""What containers of a lab are made from.
+"""The images from which a lab's containers are created.
 
-By default that is this machine's own files, read-only, as hosts of namespaces see them: an image with no file, only
-the root folder's links and mount points, which is made in a moment. Or it is a real image, ours or the user's.
+By default, a container mounts this machine's own files read-only, so it sees what a namespace host sees. Its
+image has no files, only the root directory's symlinks and mount points, and is built almost instantly.
+Alternatively, a lab can use a real image: either Outlast's Debian image or one of the user's.
 """
 
 from __future__ import annotations
@@ -25,11 +26,11 @@ LABEL: Final = "org.outlast.image"
 DEBIAN: Final = f"{REPOSITORY}:debian"
 BUILD_SILENCE_S: Final = 600.0
 PRIVATE: Final = frozenset(("boot", "dev", "lost+found", "proc", "run", "sys", "tmp", "var"))
-"""Folders of the root that a container has for itself, or does without."""
+"""Top-level directories that are not shared from the machine. A container has its own, or does not need them."""
 
 
 def shared_folders(root: Path = Path("/")) -> list[Path]:
-    """Return the folders of this machine that every container sees."""
+    """Return the machine's top-level directories that are mounted into containers of the default image."""
     return sorted(
         place
         for place in root.iterdir()
@@ -38,7 +39,7 @@ def shared_folders(root: Path = Path("/")) -> list[Path]:
 
 
 async def machine_image() -> str:
-    """Return the name of the image for this machine's files, made when the daemon has none yet."""
+    """Return the name of the default image for this machine, importing it if the daemon does not have it yet."""
     layer = _layer(Path("/"))
     name = f"machine-{hashlib.sha256(layer).hexdigest()[:12]}"
     whole = f"{REPOSITORY}:{name}"
@@ -50,15 +51,19 @@ async def machine_image() -> str:
             ),
         )
         for event in map(json.loads, progress.splitlines()):
-            if "error" in event:  # after a status of 200
+            if "error" in event:  # errors are reported in the stream, after HTTP status 200
                 raise refusal(f"image {whole}", event["error"])
     return whole
 
 
 async def debian_image(base: str | None, progress: Callable[[str], None]) -> str:
-    """Build our Dockerfile and return the image's name. Minutes at first; after that the daemon has its layers.
+    """Build Outlast's Dockerfile and return the image's name. Raises UnavailableError or HostError.
 
-    base: a Debian 12 image to start from instead of Docker Hub's. Raises UnavailableError, HostError.
+    The first build takes minutes. Later ones reuse the daemon's cached layers.
+
+    Args:
+        base: A Debian 12 image to start from instead of the one on Docker Hub.
+        progress: Called with each line of the build's output.
     """
 
     def build(daemon: Any) -> None:
@@ -87,7 +92,7 @@ async def debian_image(base: str | None, progress: Callable[[str], None]) -> str
 
 
 def image_id(name: str) -> str:
-    """Return the id of an image that the daemon has; nothing is pulled. Raises UnavailableError."""
+    """Return the id of a local image, without pulling it. Raises UnavailableError if it is missing."""
     try:
         return str(ask_now(f"image {name}", lambda daemon: daemon.inspect_image(name))["Id"])
     except MissingError as error:
@@ -97,7 +102,11 @@ def image_id(name: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image that was made here. in_use: whether a container, running or not, was made from it."""
+    """An image that Outlast built.
+
+    Attributes:
+        in_use: Whether any container, running or stopped, was created from the image.
+    """
 
     name: str
     size_bytes: int
@@ -105,7 +114,7 @@ class Image:
 
 
 async def images() -> list[Image]:
-    """Return the images that were made here, by name."""
+    """Return the images that Outlast built, sorted by name."""
     found = await ask("listing images", lambda daemon: daemon.images(filters={"label": LABEL}))
     containers = await ask("listing containers", lambda daemon: daemon.containers(all=True))
     used = {container["ImageID"] for container in containers}
@@ -121,7 +130,10 @@ async def remove_image(name: str) -> None:
 
 
 def _layer(root: Path) -> bytes:
-    """Return a tar file of the root's links and of empty folders. The same machine gives the same bytes."""
+    """Return a tar archive of the root directory's symlinks and of empty mount points.
+
+    The archive is reproducible: the same machine always produces the same bytes.
+    """
     raw = io.BytesIO()
     with tarfile.open(fileobj=raw, mode="w") as tar:
         for place in (*sorted(root.iterdir()), root / "var/run"):  # programs look for sockets in /var/run
@@ -139,7 +151,13 @@ def _layer(root: Path) -> bytes:
 def mounts(
     writable: Sequence[Path], visible: Mapping[Path, Path], followed: Sequence[Path]
 ) -> list[dict[str, Any]]:
-    """Return a container's mounts. visible: read-only, the machine's paths by the container's. See ContainerPlan."""
+    """Return a container's bind mounts in the Docker API's format.
+
+    Args:
+        writable: Directories to mount writable.
+        visible: Read-only mounts, as a mapping from the path in the container to the path on the machine.
+        followed: See ``ContainerPlan``.
+    """
     read_only = dict.fromkeys(visible, True)
     return [
         {
@@ -147,7 +165,7 @@ def mounts(
             "Source": str(visible.get(place, place)),
             "Target": str(place),
             "ReadOnly": is_read_only,
-            # Not what is mounted below it: a container would keep another's files busy.
+            # By default, exclude submounts, or one container would keep another's file systems busy.
             "BindOptions": {"Propagation": "rslave"}
             if place in followed
             else {"NonRecursive": True, "Propagation": "rprivate"},

@@ -1,7 +1,9 @@
-"""This Python, mounted into containers of any image, so that the image needs none.
+"""Mounts the running Python interpreter into containers, so that an image does not need its own Python.
 
-The interpreter comes with its own dynamic loader and C library, below MACHINE, where they hide nothing of the image. A
-script at ``sys.executable`` starts it, and packages keep their paths, so commands are the same inside and outside.
+The interpreter is mounted together with its dynamic loader and C library under ``MACHINE``, where they hide
+none of the image's files. A wrapper script at ``sys.executable`` starts it, and packages keep their paths, so
+commands are the same inside and outside the container.
+
 Sources: ld.so(8); Python's documentation of PYTHONHOME, and Modules/getpath.py for PYTHONEXECUTABLE.
 """
 
@@ -24,12 +26,12 @@ MACHINE: Final = Path("/opt/outlast/machine")
 
 
 def is_mounted() -> bool:
-    """Whether this process runs in a container of an image, on the mounted interpreter."""
+    """Return whether this process is running on the mounted interpreter, inside a container of a real image."""
     return Path(sys.base_prefix).is_relative_to(MACHINE)
 
 
 def binds() -> dict[Path, Path]:
-    """Return what to mount read-only: the machine's paths by the container's."""
+    """Return the read-only mounts, as a mapping from the path in the container to the path on the machine."""
     python, home = Path(sys.executable).resolve(), Path(sys.base_prefix).resolve()
     sites = (*site.getsitepackages(), site.getusersitepackages())
     packages = [*code_folders(), *(Path(entry) for entry in sys.path if entry in sites)]
@@ -55,7 +57,7 @@ def _inside(path: Path) -> str:
 
 @cache
 def _loaded(prefix: str) -> frozenset[Path]:
-    """Return the shared objects of this process whose names begin so. Source: proc_pid_maps(5)."""
+    """Return this process's loaded shared objects whose names start with ``prefix``. Source: proc_pid_maps(5)."""
     files = (Path(line.split(maxsplit=5)[-1]) for line in Path("/proc/self/maps").read_text().splitlines())
     return frozenset(file for file in files if file.name.startswith(prefix) and ".so" in file.name)
 

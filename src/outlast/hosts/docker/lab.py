@@ -1,7 +1,7 @@
-"""A lab of containers, seen from the tool: made, found again, removed.
+"""Creates, reopens and destroys a lab of Docker containers.
 
-All that is made of it at the daemon carries its folder as a label, and the folder is made first and removed last: what
-a tool that was killed has left is found from either.
+Each of the lab's Docker objects is labelled with the lab's directory, which is created first and removed
+last. If Outlast is killed, its leftovers can therefore be found from either the directory or the labels.
 """
 
 from __future__ import annotations
@@ -33,22 +33,22 @@ if TYPE_CHECKING:
     from outlast.hosts.runtimes import LabPlan
 
 STARTED: Final = "started"
-"""A file in the lab's folder: its agent has answered once."""
+"""A marker file in the lab's directory, which is created once the lab's agent has started."""
 
 
 def _ports_text(ports: Mapping[str, Mapping[int, int]]) -> str:
-    """Return hosts' published ports as words of HOST:PORT:OWN."""
+    """Encode the hosts' published ports as space-separated HOST:MACHINE_PORT:CONTAINER_PORT entries."""
     return " ".join(f"{host}:{port}:{own}" for host, pinned in ports.items() for own, port in pinned.items())
 
 
 def _ports_of(host: str, text: str) -> dict[int, int]:
-    """Return what _ports_text says of a host: the machine's port by the host's own."""
+    """Decode one host's entries from ``_ports_text`` into a mapping from container port to machine port."""
     words = (word.split(":") for word in text.split())
     return {int(own): int(port) for name, port, own in words if name == host}
 
 
 class DockerLab(AgentLab[DockerHost]):
-    """One lab. Make it with create, find it again with open."""
+    """A lab of Docker containers. Use ``create`` to start one and ``open`` to reopen it."""
 
     runtime = "docker"
 
@@ -60,7 +60,7 @@ class DockerLab(AgentLab[DockerHost]):
 
     @classmethod
     async def create(cls, folder: Path, plan: LabPlan) -> DockerLab:
-        """Make a lab in folder, which must not exist. See outlast.hosts.runtimes.Runtime."""
+        """Create a lab in ``folder``, which must not exist. See ``outlast.hosts.runtimes.Runtime``."""
         require_daemon()
         image = image_id(plan.image) if plan.image else await machine_image()
         subnet = ipaddress.IPv4Network(plan.subnet)
@@ -89,7 +89,8 @@ class DockerLab(AgentLab[DockerHost]):
             for name in plan.clocks_for:
                 HostClock.make(folder / "hosts" / name)
             await lab._launch()
-            # All of them to their end: a container that is still being made would escape the removal.
+            # Wait for every start to finish, even after a failure or cancellation. A container that is still
+            # being created would be missed by the cleanup.
             starts = asyncio.gather(
                 *map(lab._start_early, plan.hosts, plan.hosts.values()), return_exceptions=True
             )
@@ -108,7 +109,7 @@ class DockerLab(AgentLab[DockerHost]):
 
     @classmethod
     def open(cls, folder: Path) -> DockerLab:
-        """Find a lab again. Raises HostError when folder holds none."""
+        """Open an existing lab. Raises HostError if ``folder`` does not contain one."""
         lab = cls.remains(folder)
         saved = saved_lab(folder)
         hosts = [host["name"] for host in saved["hosts"]]
@@ -117,37 +118,37 @@ class DockerLab(AgentLab[DockerHost]):
 
     @classmethod
     def remains(cls, folder: Path) -> DockerLab:
-        """Return a lab without a look at its hosts, so that it can be destroyed."""
+        """Return a handle that can destroy the lab, without contacting its hosts."""
         saved = saved_lab(folder)
         choose(saved["made_from"]["daemon"])
         return cls(folder, ipaddress.IPv4Network(saved["subnet"]), saved["made_from"])
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts can't have something, None when they can."""
+        """Return the reason why the lab's hosts lack an ability, or None if they have it."""
         return abilities.lacks(ability)
 
     @property
     def is_running(self) -> bool:
-        """Whether the lab's own container runs."""
+        """Whether the agent in the lab's own container is running."""
         return container.answers(self.folder)
 
     @property
     def is_orphan(self) -> bool:
-        """Whether it ended with the tool that made it: never released, once started, and gone."""
+        """Whether the lab started, was never released, and has stopped, as happens when its creator dies."""
         return not self.is_released and (self.folder / STARTED).exists() and not self.is_running
 
     async def preload(self, modules: Sequence[str]) -> None:
-        """Do nothing: containers share no process that could import for all of them."""
+        """Do nothing: containers have no common parent process from which to inherit imported modules."""
 
     async def remove_host(self, name: str) -> None:
-        """Switch a host off, take its published ports back and delete its container and files."""
+        """Power a host off, release its published ports, and delete its container and files."""
         plan = self._hosts[name].plan
         await super().remove_host(name)
         if (own := await container.find(plan)) is not None:
             await container.remove(own)
 
     async def publish(self, name: str, address: str, target_port: int, port: int | None) -> PublishedPort:
-        """Make address:target_port reachable at 127.0.0.1, and part of its container's health."""
+        """Forward a port on 127.0.0.1 to ``address:target_port``, and add it to the container's health check."""
         host = next(host for host in self._hosts.values() if host.address == address)
         if port is not None and host.plan.ports.get(target_port) == port:
             published = self._keep_published(PublishedPort(name, port, address, target_port))
@@ -158,8 +159,8 @@ class DockerLab(AgentLab[DockerHost]):
         return published
 
     async def destroy(self) -> None:
-        """Remove all containers, then the network, then the folder; safe to call again."""
-        throttle.end_all(self.folder)  # a process that waits for a slow disk cannot be killed
+        """Remove the lab's containers, then its network, then its directory. Safe to repeat."""
+        throttle.end_all(self.folder)  # a process that is blocked on a slow disk cannot be killed
         await asyncio.gather(*(host.discard() for host in self._hosts.values()))
         if self._line is not None:
             os.close(self._line)
@@ -175,7 +176,7 @@ class DockerLab(AgentLab[DockerHost]):
         await asyncio.to_thread(remove_tree, self.folder)
 
     async def leftovers(self) -> list[str]:
-        """Return what is left of it at the daemon, as words."""
+        """Return a description of each of the lab's Docker objects that still exists."""
         wanted = container.of_lab(self.folder)
         containers = await ask("listing volumes", lambda daemon: daemon.containers(all=True, filters=wanted))
         name = self._made_from["network"]
@@ -209,19 +210,22 @@ class DockerLab(AgentLab[DockerHost]):
         )
 
     async def _start_early(self, name: str, address: str) -> None:
-        """Start a host's container beside others, before it is added: that takes most of a bring-up."""
+        """Start a host's container before the host is added to the lab.
+
+        Starting containers takes most of a lab's startup time, so they are all started in parallel.
+        """
         host = self._host(name, address, is_on=False)
         host.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         await container.start(host.plan)
 
     async def _launch(self) -> None:
-        """Make the network and the lab's own container, which has the last free address."""
+        """Create the network and start the lab's own container, which takes the highest free address."""
         last = await network.join(self.folder, self._made_from["network"], self.subnet)
         own = self._plan(self.name, last, self.folder, role=LAB)
         await container.start(own)
         self._line = hold(
             self.folder / INIT_SOCKET
-        ).detach()  # it lasts as long as this process, not this object
+        ).detach()  # keep the connection open for the life of this process, not just of this object
         for other in (WIRES_SOCKET, GATE_SOCKET):
             await self._wait_for_socket(other)
         (self.folder / STARTED).touch()

@@ -1,5 +1,8 @@
-"""A lab's Docker network. Labs of one state folder that name the same network share it, as the balancers of one file
-do; the last of them removes it."""
+"""Manages a lab's Docker network.
+
+Labs in the same state directory that name the same network share it. The clusters of one Pgpool-II balancer
+file do this, for example. The last lab to leave removes the network.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,9 @@ from outlast.hosts.docker.daemon import MissingError, ask
 
 
 async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
-    """Make the network unless another lab has, and return its highest free address.
+    """Create the network unless another lab already has, and return its highest free address.
 
-    Raises UnavailableError when its name or subnet is somebody else's.
+    Raises UnavailableError if the name or the subnet is used by a network that this lab cannot share.
     """
 
     def make(daemon: Any) -> None:
@@ -41,7 +44,7 @@ async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
 
 
 async def is_left(lab_folder: Path, name: str) -> bool:
-    """Whether the network exists, is ours, and is needed by no other lab."""
+    """Return whether the network exists, belongs to this state directory, and is used by no other lab."""
     for other in lab_folder.parent.iterdir():
         with contextlib.suppress(HostError):
             if other != lab_folder and saved_lab(other).get("made_from", {}).get("network") == name:
@@ -51,7 +54,7 @@ async def is_left(lab_folder: Path, name: str) -> bool:
 
 
 async def leave(lab_folder: Path, name: str) -> None:
-    """Remove the network if this was its last lab. Raises HostError while somebody else's container is on it."""
+    """Remove the network if no other lab uses it. Raises HostError if another container is still attached."""
     if await is_left(lab_folder, name):
         with contextlib.suppress(MissingError):
             await ask(f"network {name}", lambda daemon: daemon.remove_network(name))
@@ -62,7 +65,7 @@ async def _inspect(name: str) -> Any:
         there = await ask(f"network {name}", lambda daemon: daemon.inspect_network(name))
     except MissingError:
         return None
-    return there if there["Name"] == name else None  # the daemon also takes a name for the start of an id
+    return there if there["Name"] == name else None  # the daemon also matches a name as an id prefix
 
 
 def _is_ours(network: Any, lab_folder: Path) -> bool:

@@ -2,8 +2,12 @@
 
     python -m outlast.hosts.docker.process_one FOLDER ADDRESS [lab]
 
-A host's is an agent with its own net. The lab's also has the gate and the wires, and holds a line to each host: when
-the lab's container ends, so do theirs, and until the lab is released it ends with the tool that made it.
+In a host's container, this is an agent that also manages the container's network (see agent/own_net.py). In
+the lab's own container, it is an agent that starts the gate and the wires process.
+
+Lifetimes are linked by "lines": a container exits when the line, an open connection to its agent, is closed.
+The lab's container holds a line to each host, so the hosts stop when it does. Until the lab is released, the
+Outlast process that created it holds a line to the lab's container.
 """
 
 from __future__ import annotations
@@ -29,7 +33,7 @@ _ANSWER_TIMEOUT_S: Final = 15.0
 
 
 class ContainerAgent(HostAgent):
-    """An agent that ends with whoever holds its line. folder: its host's, or the lab's."""
+    """An agent that exits when the holder of its line disconnects. ``folder`` is the host's or lab's directory."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -38,7 +42,7 @@ class ContainerAgent(HostAgent):
         self.server.handlers |= {"hold": self._hold, "release": self._let_go, "tie": self._tie}
 
     def caller_left(self, caller: socket.socket) -> None:
-        """End when the line is cut."""
+        """Exit if the caller was holding this container's line."""
         if caller is self._holder:
             os._exit(0)
         super().caller_left(caller)
@@ -54,7 +58,7 @@ class ContainerAgent(HostAgent):
         return {}
 
     def _tie(self, message: messages.Message, _fds: list[int], _caller: socket.socket) -> messages.Message:
-        """Hold the line of a host of this lab."""
+        """Open and hold a line to one of this lab's hosts, so that the host stops when the lab does."""
         name = str(message["host"])
         if (old := self._lines.pop(name, None)) is not None:
             old.close()
@@ -63,7 +67,7 @@ class ContainerAgent(HostAgent):
 
 
 def hold(agent: Path) -> socket.socket:
-    """Return a line to a container's agent: when it is closed, however that happens, the container ends."""
+    """Open a line to a container's agent. When the connection closes, for any reason, the container exits."""
     line = messages.connect(agent, _ANSWER_TIMEOUT_S)
     messages.send(line, {"op": "hold"})
     messages.receive(line)

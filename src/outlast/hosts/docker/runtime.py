@@ -1,4 +1,4 @@
-"""Labs of containers, as ``hosts/runtimes.py`` asks for them."""
+"""The Docker implementation of the runtime interface in ``hosts/runtimes.py``."""
 
 from __future__ import annotations
 
@@ -12,22 +12,21 @@ from outlast.hosts.runtimes import LabPlan, Runtime
 
 
 class DockerRuntime:
-    """See outlast.hosts.runtimes.Runtime."""
+    """Creates and opens labs of containers. Implements ``outlast.hosts.runtimes.Runtime``."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why containers can't have something here, None when they can."""
+        """Return the reason why containers lack an ability on this machine, or None if they have it."""
         return abilities.lacks(ability)
 
     async def create(self, folder: Path, plan: LabPlan) -> DockerLab:
-        """Make a lab. Raises UnavailableError when no daemon can be asked for it."""
+        """Create a lab. Raises UnavailableError if there is no usable Docker daemon."""
         return await DockerLab.create(folder, plan)
 
     def open(self, folder: Path) -> DockerLab:
-        """Find a lab again."""
         return DockerLab.open(folder)
 
     def remains(self, folder: Path) -> DockerLab:
-        """Return a lab of which nothing but its folder is known."""
+        """Return a handle that can destroy the lab, without contacting its hosts."""
         return DockerLab.remains(folder)
 
 
