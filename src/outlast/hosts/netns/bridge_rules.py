@@ -1,4 +1,4 @@
-"""Rules of a lab of namespaces: made at the bridge that joins its hosts, at its ports, and in the hosts."""
+"""The rule table of a namespace lab. Rules are enforced on the bridge, on its ports, and inside the hosts."""
 
 from __future__ import annotations
 
@@ -26,20 +26,24 @@ _PORTS: Final = "its ports"
 
 
 class BridgeRules(RuleTable):
-    """The hosts by address. route: made in the lab's namespace."""
+    """Enforces a namespace lab's network rules.
+
+    Args:
+        route: An rtnetlink socket that was opened in the lab's network namespace.
+    """
 
     def __init__(self, route: RtNetlink) -> None:
         super().__init__(KernelSupport(route))
         self._hosts: dict[str, WiredHost] = {}
         self._bandwidth = Bandwidth(route)
         self._queues = Queues(by_mac=True)
-        self._told: dict[str, list[NetlinkMessage]] = {}  # what the lab's own packet filter was last told
+        self._told: dict[str, list[NetlinkMessage]] = {}  # the last batch sent for each of the lab's tables
         self._netlink: Netlink | None = None
         self._unbundled: set[WiredHost] = set()
         self._lives = 0
 
     def attached(self, name: str, address: str, pid: int, port: str, cable: int) -> None:
-        """Take note that a host has been wired, and put it under the rules that are in force."""
+        """Register a host that has been connected to the bridge, and apply the active rules to it."""
         old = self._hosts.get(address)
         self._lives += 1
         self._hosts[address] = WiredHost(self._lives, name, address, syscalls.pidfd_open(pid), port, cable)
@@ -47,10 +51,13 @@ class BridgeRules(RuleTable):
             self._tell_kernel()
         if old is not None:
             self._unbundled.discard(old)
-            os.close(old.process)  # only now: its number would be taken for the new host's
+            os.close(old.process)  # close it last, so that the new host's pidfd gets a different number
 
     def _tell_kernel(self) -> None:
-        """Make the kernel do what the rules say. A device that goes while we look is a host that goes off."""
+        """Update the kernel's configuration to match the current rules.
+
+        A device disappears if its host is powered off during the update. In that case the update is retried.
+        """
         for left in reversed(range(_ATTEMPTS)):
             try:
                 self._tell_once()
@@ -77,7 +84,7 @@ class BridgeRules(RuleTable):
         self._queues.stop_all_but(wanted)
 
     def _tell(self, place: str, batch: list[NetlinkMessage]) -> None:
-        """Replace a table of the lab's namespace, unless it is so already."""
+        """Replace a table in the lab's network namespace, unless it already has this content."""
         is_empty = len(batch) <= 2
         if self._told.get(place, []) == ([] if is_empty else batch):
             return
@@ -86,7 +93,7 @@ class BridgeRules(RuleTable):
         self._told[place] = [] if is_empty else batch
 
     def _bundle(self, host: WiredHost, rules: Sequence[Rule]) -> None:
-        """Have a host send packets one by one where a rule counts them, and else as ever."""
+        """Disable segmentation offload on a host for as long as a rule must see its packets individually."""
         single = any(
             counts_packets(rule) and any(source == host.address for source, _ in pairs(rule))
             for rule in rules
@@ -99,7 +106,7 @@ class BridgeRules(RuleTable):
         except OSError as error:
             if error.errno != errno.ESRCH:
                 raise
-            return  # switched off a moment ago
+            return  # the host has just been powered off
         (self._unbundled.add if single else self._unbundled.discard)(host)
 
     def _died(self) -> set[int]:

@@ -1,4 +1,4 @@
-"""A host of a namespace lab, seen from the tool."""
+"""Controls a host in a namespace lab."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.hosts.netns.lab_files import init_pid
 
 
 class NetnsDisk(LoopDisk):
-    """A disk in a lab that has a mount namespace of its own."""
+    """A disk that must also be remounted inside the lab, because the lab has its own mount namespace."""
 
     @property
     def _init(self) -> int | None:
@@ -33,7 +33,7 @@ class NetnsDisk(LoopDisk):
 
 
 class NetnsHost(AgentHost):
-    """One host: its init's socket, its cable, its folder."""
+    """A host that consists of Linux namespaces, an init process and a veth link to the lab's bridge."""
 
     def __init__(self, lab_folder: Path, name: str, address: str, prefix: int, *, is_on: bool) -> None:
         super().__init__(lab_folder, name, address, is_on=is_on)
@@ -41,12 +41,12 @@ class NetnsHost(AgentHost):
 
     @property
     def disk(self) -> NetnsDisk | None:
-        """The disk that holds its files, None when that is the machine's."""
+        """The dedicated disk that holds the host's files, or None if they are on the machine's disk."""
         disk = NetnsDisk(self.lab_folder, self.name)
         return disk if disk.exists else None
 
     async def power_on(self) -> None:
-        """Make the host's namespaces and init, and plug in its cable."""
+        """Create the host's namespaces and init process, and connect it to the bridge."""
         reply = await ask(
             self.lab_folder / INIT_SOCKET, {"op": "host_on", "name": self.name, "folder": str(self.folder)}
         )
@@ -62,18 +62,18 @@ class NetnsHost(AgentHost):
         self._is_on = True
 
     async def power_off(self) -> None:
-        """Cut the cable first, so that no peer hears the kernel close the host's connections; then kill."""
+        """Disconnect the host and then kill it, so that no peer sees the kernel close the host's connections."""
         await self.plug(False)
         with contextlib.nullcontext() if self.disk is None else self.disk.at_full_speed():
             await ask(self.lab_folder / INIT_SOCKET, {"op": "host_off", "name": self.name})
         self._is_on = False
 
     async def _preload(self, modules: Sequence[str]) -> None:
-        """Import modules in the host's init, for the functions that it starts later."""
+        """Import modules in the host's init, so that the Python functions it starts later inherit them."""
         await ask(self.folder / INIT_SOCKET, {"op": "preload", "modules": list(modules)})
 
     async def plug(self, plugged: bool) -> None:
-        """Plug the cable in, or pull it, at the bridge's side: the host itself sees its link go."""
+        """Set the host's bridge port up or down. While the port is down, the host sees that it has no carrier."""
         reply = await ask(self.lab_folder / WIRES_SOCKET, {"op": "link", "host": self.name, "up": plugged})
         if plugged and not reply["found"]:
             raise HostError(

@@ -1,4 +1,4 @@
-"""Process 1 of a lab of namespaces, and process 1 of each host in it: an agent that can make hosts."""
+"""Process 1 of a namespace lab and of each of its hosts: an agent that can also power hosts on and off."""
 
 from __future__ import annotations
 
@@ -23,9 +23,10 @@ HOST_NAMESPACES: Final = (
 
 
 class Init(HostAgent):
-    """Serve as process 1 in folder.
+    """The init process of the lab or host whose directory is ``folder``.
 
-    writable, visible: see syscalls.isolate_mounts; passed on to the hosts.
+    ``writable`` and ``visible`` are described in ``syscalls.isolate_mounts``. New hosts inherit them, except
+    that a host cannot write to the lab's own directory or to those of other hosts.
     """
 
     def __init__(self, folder: Path, writable: Sequence[Path], visible: Sequence[Path]) -> None:
@@ -40,7 +41,7 @@ class Init(HostAgent):
         }
 
     def child_ended(self, pid: int) -> None:
-        """Take note that a host, perhaps, is off."""
+        """If the child was a host's init, record that the host is off."""
         for name in [name for name, init in self._hosts.items() if init == pid]:
             del self._hosts[name]
 
@@ -74,13 +75,17 @@ class Init(HostAgent):
         if pid is None:
             return {"was_on": False}
         os.kill(pid, signal.SIGKILL)
-        # The wait for a namespace's init ends only when everything in the namespace has gone: this is proof.
+        # Waiting for a pid namespace's init returns only after every process in the namespace is gone, which
+        # proves that the host is off.
         os.waitpid(pid, 0)
         self.children.pop(pid, None)
         return {"was_on": True}
 
     def _found_host(self, name: str, folder: Path, ready: int) -> NoReturn:
-        """In a forked child: make the host's namespaces and fork its init; once that serves, tell its pid."""
+        """In a forked child, create the host's namespaces and fork its init.
+
+        Once the init is listening, its pid is written to the pipe ``ready``.
+        """
         ready = detach((ready,))[0]
         syscalls.unshare(HOST_NAMESPACES)
         reader, writer = os.pipe2(os.O_CLOEXEC)

@@ -1,4 +1,4 @@
-"""A lab of namespaces, seen from the tool: made, found again, removed."""
+"""Creates, reopens and destroys a lab of Linux namespaces."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ LOOK_TIMEOUT_S: Final = 10.0
 
 
 class NetnsLab(AgentLab[NetnsHost]):
-    """One lab. Make it with create, find it again with open."""
+    """A lab of Linux namespaces. Use ``create`` to start one and ``open`` to reopen it."""
 
     runtime = "netns"
 
@@ -44,7 +44,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         self.net = AgentNet(folder, self._hosts)
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts can't have something, None when they can."""
+        """Return the reason why the lab's hosts lack an ability, or None if they have it."""
         return abilities.lacks(ability)
 
     def _host(self, name: str, address: str, *, is_on: bool) -> NetnsHost:
@@ -61,12 +61,20 @@ class NetnsLab(AgentLab[NetnsHost]):
         also_visible: Sequence[str] = (),
         volumes: Sequence[str] = (),
     ) -> NetnsLab:
-        """Make a lab in folder, which must not exist. disks_for, clocks_for: hosts that get a disk, a wall clock
-        of their own. shared: folders below the lab's that every host may write to; any other is its own alone.
-        also_visible, volumes: see LabPlan.
+        """Create a lab in ``folder``, which must not exist.
 
-        Until it is released, the lab ends when this process does, however that happens. Raises
-        UnavailableError when the kernel refuses namespaces, HostError when the lab's init does not start.
+        Until the lab is released, it stops when this process exits for any reason.
+
+        Args:
+            disks_for: The hosts that get their own disk.
+            clocks_for: The hosts that get their own wall clock.
+            shared: Subdirectories of the lab's directory that every host may write to.
+            also_visible: See ``LabPlan.visible``.
+            volumes: See ``LabPlan.volumes``.
+
+        Raises:
+            UnavailableError: The kernel does not allow this user to create namespaces, or lacks pidfd_open.
+            HostError: The lab's init did not start.
         """
         _require_pidfds()
         folder.mkdir(mode=0o700)
@@ -102,7 +110,10 @@ class NetnsLab(AgentLab[NetnsHost]):
 
     @classmethod
     def open(cls, folder: Path) -> NetnsLab:
-        """Find a lab again. Raises HostError when folder holds none, and when its init does not answer."""
+        """Open an existing lab.
+
+        Raises HostError if ``folder`` does not contain one or its init does not respond.
+        """
         saved = saved_lab(folder)
         lab = cls(folder, ipaddress.IPv4Network(saved["subnet"]))
         lab._read(saved, _hosts_on(folder))
@@ -110,38 +121,38 @@ class NetnsLab(AgentLab[NetnsHost]):
 
     @classmethod
     def nameless(cls, folder: Path) -> NetnsLab:
-        """Return a lab of which nothing but its folder is known, so that it can be destroyed."""
+        """Return a handle that can destroy a lab, using only its directory."""
         return cls(folder, ipaddress.IPv4Network("0.0.0.0/32"))
 
     @property
     def is_orphan(self) -> bool:
-        """Whether it ended with the tool that made it: never released, its init started once and gone."""
+        """Whether the lab started, was never released, and has stopped, as happens when its creator dies."""
         return not self.is_released and (self.folder / PID_NAME).exists() and not self.is_running
 
     @property
     def init_pid(self) -> int | None:
-        """The lab's init by its pid on the machine; None when it has ended."""
+        """The pid of the lab's init on the machine, or None if it has exited."""
         return init_pid(self.folder)
 
     @property
     def is_running(self) -> bool:
-        """Whether the lab's init lives."""
+        """Whether the lab's init is running."""
         return self.init_pid is not None
 
     async def destroy(self) -> None:
-        """Kill the lab's init, wait for all of the lab to be gone, remove the folder; safe to call again."""
-        throttle.end_all(self.folder)  # what waits for a slow disk would not die before it answers
+        """Kill the lab's init, wait until all its processes are gone, and remove its directory. Safe to repeat."""
+        throttle.end_all(self.folder)  # a process that is blocked on a slow disk cannot be killed
         await self.end()
         await asyncio.to_thread(memory.free_all, self.folder)
         await asyncio.to_thread(disks.remove, self.folder)
         await asyncio.to_thread(remove_tree, self.folder)
 
     async def leftovers(self) -> list[str]:
-        """Nothing: all of it was below its init or in its folder."""
+        """Return an empty list: a namespace lab has no resources other than its processes and its directory."""
         return []
 
     async def end(self) -> None:
-        """Kill the lab's init and wait until the kernel has ended everything below it."""
+        """Kill the lab's init and wait until the kernel has killed every process in the lab."""
         if self._lifeline is not None:
             os.close(self._lifeline)
             self._lifeline = None
@@ -154,7 +165,7 @@ class NetnsLab(AgentLab[NetnsHost]):
             return
         try:
             if self.init_pid != pid:
-                return  # it ended between the look and the open, and another took its number
+                return  # the init exited before pidfd_open, and its pid was reused
             with contextlib.suppress(ProcessLookupError):
                 syscalls.pidfd_send_signal(handle, signal.SIGKILL)
             await asyncio.to_thread(_wait_for_end, handle, self.name)
@@ -168,7 +179,7 @@ class NetnsLab(AgentLab[NetnsHost]):
             "-m",
             "outlast.hosts.netns.launch",
             str(self.folder),
-            env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},  # an init may import numpy, and forks afterwards
+            env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},  # an init may import numpy and then fork
             stdin=reader,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
@@ -200,7 +211,7 @@ class NetnsLab(AgentLab[NetnsHost]):
 
 
 def _require_pidfds() -> None:
-    """Refuse a kernel on which a lab could be started but not removed."""
+    """Raise UnavailableError if the kernel lacks pidfd_open, without which a lab could not be destroyed."""
     try:
         os.close(syscalls.pidfd_open(os.getpid()))
     except OSError as error:
@@ -211,9 +222,10 @@ def _require_pidfds() -> None:
 
 
 def _hosts_on(folder: Path) -> frozenset[str]:
-    """Return which hosts are on, none of them when the lab has ended. Raises HostError when its init does not answer.
+    """Return the names of the hosts that are on, which is none if the lab has stopped.
 
-    The answer comes once the init has done what it is about: it may be switching a host off for a tool that has died.
+    The init replies only after it finishes its current request, which may be a power-off for an Outlast
+    process that has since died. Raises HostError if it does not reply in time.
     """
     try:
         with messages.connect(folder / INIT_SOCKET, scaled(LOOK_TIMEOUT_S)) as connection:
@@ -230,9 +242,9 @@ def _hosts_on(folder: Path) -> frozenset[str]:
 
 
 def _wait_for_end(handle: int, name: str) -> None:
-    """Wait for a process by its pidfd. Raises HostError when it does not end in time.
+    """Wait for a lab's init to exit, given its pidfd. Raises HostError on timeout.
 
-    The pidfd is readable once the process, and with it all of its pid namespace, has ended.
+    The pidfd becomes readable once the init, and with it every process in its pid namespace, has exited.
     Sources: pidfd_open(2), pid_namespaces(7).
     """
     poll = select.poll()

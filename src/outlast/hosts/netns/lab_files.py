@@ -1,4 +1,4 @@
-"""The files of a lab's folder by which its processes and the tool find each other."""
+"""The files in a lab's directory through which Outlast configures the launcher and finds the lab's init."""
 
 from __future__ import annotations
 
@@ -13,28 +13,34 @@ PID_NAME: Final = "init.json"
 
 @dataclass(frozen=True, slots=True)
 class LaunchPlan:
-    """What the launcher is told: the lab's name, the folders that stay writable and those that stay to be
-    seen. stdin is the lab's lifeline: until it is released, the lab ends when the other end is closed."""
+    """The launcher's configuration.
+
+    The launcher's stdin is the lab's lifeline: until the lab is released, it stops when the other end of that
+    pipe is closed.
+
+    Attributes:
+        name: The lab's name.
+        writable: Directories that stay writable inside the lab.
+        visible: Directories that stay visible inside the lab, even under a private mount such as /tmp.
+    """
 
     name: str
     writable: tuple[str, ...]
     visible: tuple[str, ...]
 
     def save(self, folder: Path) -> None:
-        """Write the plan to the lab's folder."""
         (folder / PLAN_NAME).write_text(json.dumps(asdict(self)))
 
     @classmethod
     def load(cls, folder: Path) -> LaunchPlan:
-        """Read the plan from the lab's folder."""
         raw = json.loads((folder / PLAN_NAME).read_text())
         return cls(raw["name"], tuple(raw["writable"]), tuple(raw["visible"]))
 
 
 def process_start_ticks(pid: int) -> int:
-    """Return when a process started, in clock ticks since boot: with its pid, the name of that process.
+    """Return a process's start time in clock ticks since boot. Together with the pid, it identifies the process.
 
-    Raises ProcessLookupError when there is none. Source: proc_pid_stat(5), field 22.
+    Raises ProcessLookupError if the process does not exist. Source: proc_pid_stat(5), field 22.
     """
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
@@ -44,7 +50,7 @@ def process_start_ticks(pid: int) -> int:
 
 
 def init_pid(folder: Path) -> int | None:
-    """Return the pid of the init of the lab in folder, as the machine sees it; None when it has ended."""
+    """Return the pid, on the machine, of the init of the lab in ``folder``, or None if it has exited."""
     try:
         saved = json.loads((folder / PID_NAME).read_text())
         pid = int(saved["pid"])

@@ -1,8 +1,8 @@
-"""Start a lab: leave the machine's namespaces, become process 1 of new ones, serve.
+"""Starts a lab: creates new namespaces and runs the lab's init as process 1 in them.
 
-Run as ``python -m outlast.hosts.netns.launch FOLDER`` by the tool, which reads one line from stdout:
-``ready``, or why not. FOLDER holds launch.json (see LaunchPlan). A program of its own because a process
-with threads can't enter a user namespace.
+Outlast runs this as ``python -m outlast.hosts.netns.launch FOLDER`` and reads one line from its stdout, which
+is either ``ready`` or the reason for the failure. FOLDER contains launch.json (see LaunchPlan). This is a
+separate program because a multithreaded process cannot enter a user namespace.
 """
 
 from __future__ import annotations
@@ -27,17 +27,18 @@ _LOOK_AGAIN_S: Final = 0.1
 
 
 def main(folder: Path) -> int:
-    """Launch the lab in folder, and leave it a parent behind."""
+    """Launch the lab in ``folder`` from a forked child, which stays behind as the parent of the lab's init."""
     if os.fork() == 0:
         _launch_and_reap(folder)
     return 0
 
 
 def _launch_and_reap(folder: Path) -> NoReturn:
-    """Launch the lab and stay its init's parent, as a ``tail`` that ends with it.
+    """Launch the lab and remain its init's parent, by executing a ``tail --pid`` that exits when the init does.
 
-    A parent that ignores SIGCHLD leaves no zombie: the lab's namespaces are gone when its init is. The machine's
-    process 1 may take a second to reap it, or, in a container, for ever. Sources: wait(2), prctl(2).
+    A parent that ignores SIGCHLD leaves no zombie, so the lab's namespaces disappear as soon as its init
+    exits. The machine's process 1 could take a second to reap the init, and in a container it might never do
+    so. Sources: wait(2), prctl(2).
     """
     syscalls.adopt_orphans()
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
@@ -56,14 +57,16 @@ def _launch_and_reap(folder: Path) -> NoReturn:
 
 
 def _launch(folder: Path, parent: int) -> int:
-    """Launch the lab in folder and say so on stdout; returns 0 when it is ready.
+    """Launch the lab in ``folder`` and report the result on stdout. Return 0 if the lab is ready.
 
-    parent: the pipe on which its parent waits for the init's pid.
+    Args:
+        parent: The pipe on which the parent process waits for the init's pid.
     """
     plan = LaunchPlan.load(folder)
     os.chdir(folder)
     uid, gid = os.geteuid(), os.getegid()
-    # Opened on the machine's own mount: a file open for writing would keep the lab's copy of it from being read-only.
+    # Open the log before entering the new mount namespace. A file that is open for writing on the lab's copy
+    # of a mount would prevent that mount from becoming read-only.
     log = os.open(folder / "init.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     try:
         _leave_machine(uid, gid)
@@ -78,11 +81,11 @@ def _launch(folder: Path, parent: int) -> int:
         os.close(go_writer)
         os.close(ready_reader)
         if os.read(go_reader, 1) != b"g":
-            os._exit(1)  # the launcher died before it could write down who we are
+            os._exit(1)  # the launcher died before it recorded this process's pid
         os.close(go_reader)
         _become_init(folder, plan, log, ready_writer, lifeline)
     os.close(ready_writer)
-    # Written before the lab's init does anything: whatever happens next, it can be found again.
+    # Record the pid before the init does anything, so that it can be found again whatever happens next.
     write_atomic(folder / PID_NAME, json.dumps({"pid": pid, "start_ticks": process_start_ticks(pid)}))
     os.write(parent, b"%d" % pid)
     os.write(go_writer, b"g")
@@ -93,7 +96,7 @@ def _launch(folder: Path, parent: int) -> int:
 
 
 def _leave_machine(uid: int, gid: int) -> None:
-    """Enter new namespaces; without privilege, a user namespace first, in which we are root."""
+    """Enter new namespaces. Without the necessary privileges, also create a user namespace and be root in it."""
     if uid == 0:
         try:
             syscalls.unshare(HOST_NAMESPACES)
@@ -106,7 +109,7 @@ def _leave_machine(uid: int, gid: int) -> None:
 
 
 def _become_init(folder: Path, plan: LaunchPlan, log: int, ready: int, lifeline: int) -> NoReturn:
-    """In the first process of the new namespaces: make the lab's own processes and serve."""
+    """As process 1 of the new namespaces, set up the mounts, start the lab's helper processes, and serve."""
     null = os.open(os.devnull, os.O_RDONLY)
     for fd, place in ((null, 0), (log, 1), (log, 2)):
         os.dup2(fd, place)

@@ -1,4 +1,4 @@
-"""Labs of namespaces, as ``hosts/runtimes.py`` asks for them."""
+"""The namespace implementation of the runtime interface in ``hosts/runtimes.py``."""
 
 from __future__ import annotations
 
@@ -12,24 +12,23 @@ from outlast.hosts.runtimes import LabPlan, Runtime
 
 
 class NetnsRuntime:
-    """See outlast.hosts.runtimes.Runtime."""
+    """Creates and opens labs of Linux namespaces. Implements ``outlast.hosts.runtimes.Runtime``."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why hosts can't have something here, None when they can."""
+        """Return the reason why hosts lack an ability on this machine, or None if they have it."""
         return abilities.lacks(ability)
 
     async def create(self, folder: Path, plan: LabPlan) -> NetnsLab:
-        """Make a lab. Raises UnavailableError when the kernel refuses namespaces."""
+        """Create a lab. Raises UnavailableError if the kernel does not allow this user to create namespaces."""
         return await NetnsLab.create(
             folder, plan.subnet, plan.disks_for, plan.clocks_for, plan.shared, plan.visible, plan.volumes
         )
 
     def open(self, folder: Path) -> NetnsLab:
-        """Find a lab again."""
         return NetnsLab.open(folder)
 
     def remains(self, folder: Path) -> NetnsLab:
-        """Return a lab of which nothing but its folder is known."""
+        """Return a handle that can destroy a lab, using only its directory."""
         return NetnsLab.nameless(folder)
 
 

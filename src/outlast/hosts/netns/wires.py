@@ -1,7 +1,7 @@
-"""The lab's wires: a bridge and a veth pair for each host; what faults do to packets on them is in bridge_rules.py.
+"""The wires process of a namespace lab, which manages the bridge and one veth pair for each host.
 
-A process of its own, so that netlink code stays out of the inits; it enters a host's network namespace
-when it has to and returns to the lab's.
+Network faults are applied by bridge_rules.py. This is a separate process so that the init processes contain
+no netlink code. It enters a host's network namespace when necessary, and then returns to the lab's.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ PORT: Final = "eth0"
 
 
 class Wires:
-    """Serve on the unix socket in folder."""
+    """The wires process. It takes requests on a Unix socket in the lab's directory."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._port_of: dict[str, str] = {}  # the bridge's port of each host
+        self._port_of: dict[str, str] = {}  # each host's port on the bridge
 
     def serve(self) -> NoReturn:
         """Serve until killed."""
@@ -50,7 +50,7 @@ class Wires:
         raise AssertionError("the request server stopped unexpectedly")
 
     def bridge(self, address: str) -> messages.Message:
-        """Make the lab's bridge and give it address (``172.28.0.1/24``)."""
+        """Create the lab's bridge and give it an address, such as ``172.28.0.1/24``."""
         interface = ipaddress.ip_interface(address)
         self._route.switch(LOOPBACK, up=True)
         self._route.add_bridge(BRIDGE)
@@ -60,10 +60,13 @@ class Wires:
         return {}
 
     def attach(self, host: str, pid: int, address: str) -> messages.Message:
-        """Wire the host whose init is pid (in the lab) to the bridge, with address on its eth0.
+        """Connect a host to the bridge, and assign ``address`` to its eth0.
 
-        The hardware address follows from the IP address: a host that comes back after a power-off is the
-        same station to its peers, whose ARP tables still hold it.
+        The MAC address is derived from the IP address. A host therefore keeps it after a power cycle, and its
+        peers' ARP entries stay valid.
+
+        Args:
+            pid: The pid of the host's init, in the lab's pid namespace.
         """
         interface = ipaddress.ip_interface(address)
         mac = hardware_address(str(interface.ip)).hex(":")
@@ -81,14 +84,14 @@ class Wires:
         return {"mac": mac}
 
     def link(self, host: str, up: bool) -> messages.Message:
-        """Plug a host's cable in or out at the bridge's side."""
+        """Set a host's bridge port up or down. The reply's ``found`` is false if the port no longer exists."""
         index = index_of(self._port_of[host])
         if index is not None:
             self._route.switch(index, up=up)
         return {"found": index is not None}
 
     def _remove(self, name: str) -> None:
-        """Remove a device that a host of old has left, if the kernel, which takes its time, has not yet."""
+        """Remove a device left by an earlier boot of a host, which the kernel may not have cleaned up yet."""
         index = index_of(name)
         if index is not None:
             try:
@@ -99,7 +102,7 @@ class Wires:
 
     @contextmanager
     def _inside(self, pid: int) -> Iterator[None]:
-        """Be in the network namespace of pid for a while."""
+        """Run the ``with`` block in the network namespace of the process ``pid``."""
         there = os.open(f"/proc/{pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         try:
             syscalls.setns(there, syscalls.CLONE_NEWNET)
@@ -112,7 +115,7 @@ class Wires:
 
 
 def _index(name: str) -> int:
-    """Return the index of a device of this namespace. Raises OSError when there is none."""
+    """Return the index of a device in the current network namespace. Raises OSError if it does not exist."""
     index = index_of(name)
     if index is None:
         raise OSError(errno.ENODEV, f"network device {name} does not exist")
@@ -120,5 +123,5 @@ def _index(name: str) -> int:
 
 
 def port_name(interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface) -> str:
-    """Return the name of the bridge's port for an address: unique in the lab, at most 15 characters."""
+    """Return the name of the bridge port for an address. It is unique in the lab and at most 15 characters long."""
     return "h" + interface.ip.packed[-4:].hex()
