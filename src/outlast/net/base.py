@@ -1,4 +1,4 @@
-"""The words for what happens to packets: conditions, rules, measurements, and the Net that a lab offers."""
+"""The types for network faults: conditions, rules, measurements, and the ``Net`` interface that a lab provides."""
 
 from __future__ import annotations
 
@@ -13,12 +13,16 @@ NETEM_DELAY_MS_MAX: Final = 1000.0
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """What a packet meets on its way. The default is a clear way.
+    """The impairments to apply to packets. The default is no impairment.
 
-    delay_ms: added to each packet; jitter_ms: uniformly more or less of it (never below 0); reorder: whether
-    jitter may change the order. loss_percent, duplicate_percent, corrupt_percent: of packets as the wire
-    carries them, each drawn by itself. rate_kbit: bandwidth, 0 for no limit. Raises ValueError for what makes
-    no sense.
+    The three percentages apply to packets as they appear on the wire, with a separate random draw for each
+    packet. Raises ValueError if a value is out of range.
+
+    Attributes:
+        delay_ms: The delay added to each packet.
+        jitter_ms: The maximum variation of the delay in either direction. The total delay is never negative.
+        reorder: Whether jitter may change the order of packets.
+        rate_kbit: The bandwidth limit in kbit/s, or 0 for no limit.
     """
 
     delay_ms: float = 0.0
@@ -39,19 +43,20 @@ class Conditions:
 
     @property
     def cuts(self) -> bool:
-        """Whether nothing gets through."""
+        """Whether all packets are dropped."""
         return self.loss_percent >= LOSS_ALL
 
     @property
     def holds(self) -> bool:
-        """Whether packets are held back for a while."""
+        """Whether packets are delayed."""
         return self.delay_ms > 0 or self.jitter_ms > 0
 
     @property
     def suits_netem(self) -> bool:
-        """Whether packets are delayed in a way that netem can do.
+        """Whether these conditions include a delay that netem can produce.
 
-        Its jitter always reorders, and it cannot release packets early, so a long delay would outlive its healing.
+        netem's jitter always reorders packets. netem also cannot release packets early, so a long delay would
+        continue after the fault is healed.
         """
         is_short = self.delay_ms + self.jitter_ms <= NETEM_DELAY_MS_MAX
         return self.holds and is_short and (self.reorder or not self.jitter_ms) and not self.rate_kbit
@@ -61,7 +66,7 @@ CUT: Final = Conditions(loss_percent=LOSS_ALL)
 
 
 class KernelPart(StrEnum):
-    """The parts of a kernel by which conditions are made. Each may be missing."""
+    """The kernel features that implement network faults. Any of them may be unavailable."""
 
     DROP = "drop"
     LOSS = "loss"
@@ -73,23 +78,27 @@ class KernelPart(StrEnum):
 
 
 class Packets(StrEnum):
-    """Which packets of a link a rule is about."""
+    """The kinds of packet on a link that a rule can apply to."""
 
     ALL = "all"
-    DATA = "data"  # TCP segments that carry data: handshakes and plain acknowledgements pass
-    CLOSE = "close"  # TCP segments that end a connection: FIN
+    DATA = "data"  # TCP segments that carry data, but not handshakes or pure ACKs
+    CLOSE = "close"  # TCP segments that have the FIN flag
 
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """Conditions on packets that go from any of sources to any of destinations.
+    """Conditions for the packets that go from any of the sources to any of the destinations.
 
-    The other direction is another rule.
+    A rule is one-way. The opposite direction needs a rule of its own.
 
-    sources, destinations: names of hosts; a host never meets itself. ports: only TCP and UDP packets from or
-    to one of these, () for all packets. id: of its own in the lab, see Net.plan; 0 before it has one.
-    by_netem: netem makes its delay, not a queue; the lab decides that (ruleset.with_netem).
-    permanent: it is a link between zones, not a fault.
+    Attributes:
+        sources: The names of the sending hosts. A host's traffic to itself is never affected.
+        destinations: The names of the receiving hosts.
+        ports: If not empty, the rule applies only to TCP and UDP packets from or to one of these ports.
+        id: The rule's unique id in the lab, or 0 until ``Net.plan`` assigns one.
+        by_netem: Whether netem produces the delay, instead of an NFQUEUE worker. The lab decides this (see
+            ``ruleset.with_netem``).
+        permanent: Whether the rule models a link between zones instead of a fault.
     """
 
     sources: tuple[str, ...]
@@ -102,12 +111,12 @@ class Rule:
     permanent: bool = False
 
     def to_document(self) -> dict[str, Any]:
-        """Return it as a JSON document."""
+        """Return the rule as a JSON document."""
         return asdict(self)
 
     @classmethod
     def from_document(cls, document: dict[str, Any]) -> Rule:
-        """Read what to_document wrote."""
+        """Parse the output of ``to_document``."""
         return cls(
             tuple(document["sources"]),
             tuple(document["destinations"]),
@@ -122,7 +131,7 @@ class Rule:
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """One direction of one pair of hosts. port: where to probe it, 0 for anywhere."""
+    """One direction between two hosts. ``port`` is the port to probe, or 0 for any port."""
 
     source: str
     destination: str
@@ -134,7 +143,7 @@ class Link:
 
     @classmethod
     def parse(cls, text: str) -> Link:
-        """Read what str wrote."""
+        """Parse the output of ``str(link)``."""
         ends, _, port = text.partition(" port ")
         source, _, destination = ends.partition(" → ")
         return cls(source, destination, int(port or 0))
@@ -142,24 +151,32 @@ class Link:
 
 @dataclass(frozen=True, slots=True)
 class RulePlan:
-    """Rules that have ids and are not in force yet. mechanisms: the kernel's parts that will do it, in words."""
+    """Rules that have been given ids but are not active yet.
+
+    Attributes:
+        mechanisms: Descriptions of the kernel features that will enforce the rules.
+    """
 
     rules: tuple[Rule, ...]
     mechanisms: tuple[str, ...]
 
     @property
     def ids(self) -> tuple[int, ...]:
-        """The rules' ids, in their order."""
+        """The ids of the rules, in the same order."""
         return tuple(rule.id for rule in self.rules)
 
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """What datagrams from one host to another met. received counts each datagram once, duplicates the rest.
+    """The result of sending UDP datagrams from one host to another.
 
-    delays_ms: one-way, of those received (of thousands: of some), in order of arrival. corrupted: what the
-    receiver's kernel dropped for a wrong checksum. overtaken: arrived after one that was sent later.
-    rate_kbit: None unless measured.
+    Attributes:
+        received: The number of distinct datagrams that arrived.
+        duplicates: The number of extra copies that arrived.
+        corrupted: The number of datagrams that the receiver's kernel dropped because of a bad checksum.
+        overtaken: The number of datagrams that arrived after one that was sent later.
+        delays_ms: The one-way delays in order of arrival. If there are many thousands, this is a sample.
+        rate_kbit: The throughput in kbit/s, or None if it was not measured.
     """
 
     source: str
@@ -174,28 +191,30 @@ class Measurement:
 
     @property
     def reaches(self) -> bool:
-        """Whether anything arrived."""
+        """Whether any datagram arrived."""
         return self.received > 0
 
     @property
     def delay_ms(self) -> float:
-        """The median delay; NaN when nothing arrived."""
+        """The median delay, or NaN if no datagram arrived."""
         if not self.delays_ms:
             return float("nan")
         return sorted(self.delays_ms)[len(self.delays_ms) // 2]
 
     @property
     def loss_percent(self) -> float:
-        """The share of datagrams that never came."""
+        """The percentage of datagrams that did not arrive."""
         return 100.0 * (self.sent - self.received) / self.sent
 
 
 @dataclass(frozen=True, slots=True)
 class Conversation:
-    """How a TCP connection from one host to another went; None: did not happen within the time-out.
+    """The timings of a TCP connection from one host to another. None means that the step failed or timed out.
 
-    connect_ms: until the handshake was done; answer_ms: from sending a question to its answer; close_ms: from
-    the close at the destination to its being seen at the source.
+    Attributes:
+        connect_ms: The duration of the handshake.
+        answer_ms: The time from sending a request until its response arrived.
+        close_ms: The time from the destination's close until the source saw it.
     """
 
     source: str
@@ -208,47 +227,48 @@ class Conversation:
 class Net(Protocol):
     """The network of a lab.
 
-    Traffic of the tool itself, which comes from the lab's bridge, is never affected.
+    Outlast's own traffic, which originates at the lab's bridge, is never affected by rules.
     """
 
     def unavailable(self, conditions: Conditions) -> str | None:
-        """Return why this kernel or user can't make the conditions, None when it can.
+        """Return the reason why this kernel or user cannot apply the conditions, or None if it can.
 
-        It is tried, not guessed.
+        The answer comes from actually trying the kernel features.
         """
         ...
 
     def unavailable_reset(self) -> str | None:
-        """Return why this kernel or user can't break connections, None when it can."""
+        """Return the reason why this kernel or user cannot reset connections, or None if it can."""
         ...
 
     def mechanisms(self) -> Mapping[str, str | None]:
-        """Return for each of KernelPart why it is not available here, None when it is."""
+        """Return a mapping from each ``KernelPart`` to the reason why it is unavailable, or to None."""
         ...
 
     async def plan(self, rules: Sequence[Rule]) -> RulePlan:
-        """Give rules ids that no rule of this lab ever had. Changes nothing.
+        """Assign the rules ids that have never been used in this lab, without applying them.
 
-        So whoever applies them can write down beforehand what is to be healed. Raises HostError for an unknown host.
+        This lets the caller record which rules to heal before it applies them. Raises HostError for an
+        unknown host.
         """
         ...
 
     async def apply(self, rules: Sequence[Rule]) -> None:
-        """Put all rules into force at once, under the ids they have, beside those already there.
+        """Activate planned rules together, in addition to those that are already active.
 
-        Raises HostError when one has no id or one that is in force, and when the kernel says no.
+        Raises HostError if a rule has no id from ``plan`` or is already active, or if the kernel rejects it.
         """
         ...
 
     async def heal(self, ids: Sequence[int] | None = None) -> tuple[int, ...]:
-        """Remove rules by id, None for all; returns those that were there.
+        """Remove the rules with these ids, or all rules if ``ids`` is None. Return the ids that were active.
 
-        Safe to call again, from any process.
+        Safe to repeat, also from another process.
         """
         ...
 
     async def active(self) -> tuple[Rule, ...]:
-        """Return all rules in force, whoever applied them."""
+        """Return all active rules, including those that other processes applied."""
         ...
 
     async def probe(
@@ -262,44 +282,46 @@ class Net(Protocol):
         port: int = 0,
         size_bytes: int = 64,
     ) -> Measurement:
-        """Send datagrams from src and see what reaches dst, a patience after the last one was sent.
+        """Send UDP datagrams from ``src`` and measure what reaches ``dst``. Raises HostError if a host is off.
 
-        port: of the destination, 0 for any free one. Raises HostError when a host is off.
+        Args:
+            patience_ms: How long to wait for arrivals after the last datagram is sent.
+            port: The destination port, or 0 for any free port.
         """
         ...
 
     async def probe_all(
         self, links: Sequence[Link], *, count: int = 5, interval_ms: float = 1.0, patience_ms: float = 250.0
     ) -> tuple[Measurement | None, ...]:
-        """Send datagrams on several links at once; None for a link one of whose hosts is off."""
+        """Probe several links concurrently. The result for a link is None if one of its hosts is off."""
         ...
 
     async def probe_rate(
         self, src: str, dst: str, *, duration_ms: float = 500.0, size_bytes: int = 1400, port: int = 0
     ) -> Measurement:
-        """Send as fast as the wire takes it and see how much reaches dst."""
+        """Send datagrams from ``src`` as fast as possible and measure the rate at which they reach ``dst``."""
         ...
 
     async def converse(
         self, src: str, dst: str, *, patience_ms: float = 500.0, port: int = 0
     ) -> Conversation:
-        """Connect from src to a listener of our own on dst, ask, be answered, and be closed upon."""
+        """Time a TCP handshake, a request and the close, from ``src`` to a temporary listener on ``dst``."""
         ...
 
     async def connections(
         self, sources: Sequence[str], destinations: Sequence[str], ports: Sequence[int] = ()
     ) -> tuple[str, ...]:
-        """Return the established TCP connections between two groups, a thousand at most.
+        """Return up to 1,000 established TCP connections between two groups of hosts, as ``ip:port ↔ ip:port``.
 
-        ports: of either end, () for all. One reads ``ip:port ↔ ip:port``.
+        If ``ports`` is not empty, only connections that have one of these ports at either end are returned.
         """
         ...
 
     async def reset(
         self, sources: Sequence[str], destinations: Sequence[str], ports: Sequence[int] = ()
     ) -> tuple[str, ...]:
-        """Break the established TCP connections between two groups, at both ends, and return them.
+        """Reset the established TCP connections between two groups of hosts, at both ends, and return them.
 
-        Raises HostError when the kernel can't.
+        Raises HostError if the kernel cannot reset connections.
         """
         ...

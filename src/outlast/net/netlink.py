@@ -1,7 +1,9 @@
-"""Netlink: messages in, an answer or OSError out.
+"""A minimal, synchronous netlink client. Errors from the kernel are raised as OSError.
 
-A whole ruleset is one atomic batch, and a queue takes tens of thousands of packets a second, which wants neither
-objects nor an event loop. Links and addresses are in rtnetlink.py. Sources: netlink(7), linux/netfilter/nfnetlink.h.
+It works on raw bytes and has no event loop: a ruleset must be sent as one atomic batch, and a packet queue
+must handle tens of thousands of packets per second. Requests for links and addresses are in rtnetlink.py.
+
+Sources: netlink(7), linux/netfilter/nfnetlink.h.
 """
 
 from __future__ import annotations
@@ -31,28 +33,28 @@ _TIMEOUT_S: Final = 5.0
 
 
 def attribute(kind: int, payload: bytes) -> bytes:
-    """Return one attribute, padded to four bytes."""
+    """Encode one attribute, padded to a multiple of four bytes."""
     return struct.pack("=HH", len(payload) + 4, kind) + payload + b"\0" * (-len(payload) % 4)
 
 
 def nested(kind: int, *parts: bytes) -> bytes:
-    """Return an attribute that holds attributes."""
+    """Encode an attribute that contains other attributes."""
     return attribute(kind | _NESTED, b"".join(parts))
 
 
 def number(kind: int, value: int) -> bytes:
-    """Return an attribute that holds 32 bits in network order, as the packet filter wants them."""
+    """Encode a 32-bit attribute in network byte order, as netfilter expects."""
     return attribute(kind, struct.pack(">I", value & 0xFFFFFFFF))
 
 
 def text(kind: int, value: str) -> bytes:
-    """Return an attribute that holds a string."""
+    """Encode a NUL-terminated string attribute."""
     return attribute(kind, value.encode() + b"\0")
 
 
 @dataclass(frozen=True, slots=True)
 class NetlinkMessage:
-    """One request to a part of the packet filter. family: AF_INET, or NFPROTO_BRIDGE."""
+    """A request to a netfilter subsystem. ``family`` is a protocol family, such as AF_INET or NFPROTO_BRIDGE."""
 
     subsystem: int
     kind: int
@@ -62,7 +64,6 @@ class NetlinkMessage:
     resource: int = 0
 
     def encode(self, sequence: int, flags: int) -> bytes:
-        """Return its bytes."""
         return encode(
             (self.subsystem << 8) | self.kind,
             self.flags | flags,
@@ -72,7 +73,7 @@ class NetlinkMessage:
 
 
 class Netlink:
-    """A netlink socket, to the packet filter or another part, in the network namespace it was made in."""
+    """A netlink socket, to netfilter by default. It stays bound to the network namespace in which it was opened."""
 
     def __init__(self, protocol: int = NETLINK_NETFILTER) -> None:
         self.socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol)
@@ -80,7 +81,7 @@ class Netlink:
         self.socket.settimeout(_TIMEOUT_S)
 
     def close(self) -> None:
-        """Close the socket; the kernel drops what a queue on it still held."""
+        """Close the socket. If it serves a packet queue, the kernel drops the packets that are still queued."""
         self.socket.close()
 
     def __enter__(self) -> Self:
@@ -90,23 +91,23 @@ class Netlink:
         self.close()
 
     def request(self, message: NetlinkMessage) -> None:
-        """Send one request and wait until the kernel has carried it out. Raises OSError."""
+        """Send one request and wait for the kernel's acknowledgement. Raises OSError."""
         self.request_raw(message.encode(1, NLM_F_REQUEST | NLM_F_ACK))
 
     def request_raw(self, raw: bytes) -> None:
-        """Send one request, whose sequence number is 1 and which asks for an answer. Raises OSError."""
+        """Like ``request``, for an encoded message that has sequence number 1 and the NLM_F_ACK flag."""
         self.socket.send(raw)
         self._acknowledged(1)
 
     def batch(self, messages: Sequence[NetlinkMessage]) -> None:
-        """Carry out all messages, or none of them. Raises OSError."""
+        """Apply all the messages as one atomic transaction. Raises OSError."""
         if not messages:
             return
         self.socket.send(encode_batch(messages))
         self._acknowledged(len(messages))
 
     def _acknowledged(self, sequence: int) -> None:
-        """Wait for the answer to a request; an error of any earlier one is the answer to all."""
+        """Wait for the acknowledgement of a request. Raise OSError if it or any earlier request failed."""
         while True:
             raw = self.socket.recv(_RECEIVE_BYTES)
             place = 0
@@ -122,7 +123,7 @@ class Netlink:
 
 
 def encode_batch(messages: Sequence[NetlinkMessage]) -> bytes:
-    """Return the bytes of a transaction, of which only the last message is acknowledged."""
+    """Encode a transaction. Only its last message requests an acknowledgement."""
     subsystem = messages[0].subsystem
     last = len(messages)
     raw = [
@@ -137,5 +138,5 @@ def encode_batch(messages: Sequence[NetlinkMessage]) -> bytes:
 
 
 def encode(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
-    """Return the bytes of a message."""
+    """Encode a message with its netlink header."""
     return HEADER.pack(HEADER.size + len(body), kind, flags, sequence, 0) + body

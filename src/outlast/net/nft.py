@@ -1,7 +1,9 @@
-"""nftables messages: tables, chains, sets and the few expressions that rules are made of. Pure.
+"""Builds nftables netlink messages for tables, chains, sets, rules and expressions. It performs no I/O.
 
-An expression reads a value into register 1, compares it, or decides; a rule is a list of them and ends at the
-first comparison that fails. Source: linux/netfilter/nf_tables.h; libnftnl for the layouts.
+An expression loads a value into register 1, compares that register, or takes an action. A rule is a list of
+expressions, and its evaluation stops at the first comparison that fails.
+
+Sources: linux/netfilter/nf_tables.h; libnftnl for the layouts.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ FAMILY_BRIDGE: Final = 7
 HOOK_PREROUTING: Final = 0
 HOOK_FORWARD: Final = 2
 HOOK_POSTROUTING: Final = 4
-HOOK_EGRESS: Final = 1  # of a device, in FAMILY_NETDEV
+HOOK_EGRESS: Final = 1  # a per-device hook, in FAMILY_NETDEV
 
 _SUBSYSTEM: Final = 10
 _NEWTABLE, _DELTABLE, _NEWCHAIN, _NEWRULE, _DELRULE, _NEWSET, _NEWSETELEM = 0, 2, 3, 6, 8, 9, 12
@@ -37,8 +39,8 @@ _DROP: Final = 0
 _ETHERTYPE_IPV4: Final = b"\x08\x00"
 _TCP: Final = b"\x06"
 _FLAG_FIN, _FLAG_PSH = 0x01, 0x08
-_PLAIN_ACK_BYTES_MAX: Final = 80  # 20 of IP, 20 of TCP, 40 of options
-_MARK_OF_DUPLICATE: Final = 0x48464450  # "HFDP"; marks end at the border of a namespace
+_PLAIN_ACK_BYTES_MAX: Final = 80  # 20 for the IP header, 20 for the TCP header, 40 for TCP options
+_MARK_OF_DUPLICATE: Final = 0x48464450  # "HFDP"; a mark is cleared when a packet leaves its namespace
 _QUEUE_BYPASS: Final = 1
 _LOOKUP_INVERTED: Final = 1
 NUMGEN_MODULUS: Final = 1_000_000
@@ -47,29 +49,32 @@ Expression = bytes
 """One encoded expression."""
 
 
-# containers
+# Tables, chains, sets and rules
 
 
 def new_table(family: int, table: str, *, owned: bool = False) -> NetlinkMessage:
-    """Return the message that makes a table, if it is not there.
+    """Return the message that creates a table if it does not exist.
 
-    owned: the kernel removes it when the socket that made it is closed. That needs Linux 5.12.
+    Args:
+        owned: Whether the kernel removes the table when the socket that created it is closed. Requires Linux
+            5.12.
     """
     body = text(1, table) + (number(2, _TABLE_OWNER) if owned else b"")
     return NetlinkMessage(_SUBSYSTEM, _NEWTABLE, family, body, NLM_F_CREATE)
 
 
 def delete_table(family: int, table: str) -> NetlinkMessage:
-    """Return the message that deletes a table with all in it; ENOENT when it is not there."""
+    """Return the message that deletes a table and its contents. It fails with ENOENT if there is no such table."""
     return NetlinkMessage(_SUBSYSTEM, _DELTABLE, family, text(1, table))
 
 
 def new_chain(
     family: int, table: str, chain: str, hook: int, priority: int, device: str | None = None
 ) -> NetlinkMessage:
-    """Return the message that makes a chain that the kernel runs at a hook; what it lets pass is accepted.
+    """Return the message that creates a base chain at a hook. The chain accepts packets by default.
 
-    device: in FAMILY_NETDEV, whose hook it is.
+    Args:
+        device: The device whose hook to use, in FAMILY_NETDEV.
     """
     place = number(1, hook) + number(2, priority) + (text(3, device) if device else b"")
     body = text(1, table) + text(3, chain) + nested(4, place) + text(7, "filter")
@@ -79,7 +84,7 @@ def new_chain(
 def new_set(
     family: int, table: str, name: str, elements: Sequence[bytes], number_in_batch: int
 ) -> list[NetlinkMessage]:
-    """Return the messages that make a set of equally long byte strings."""
+    """Return the messages that create a set of byte strings, which must all have the same length."""
     width = len(elements[0])
     head = text(1, table) + text(2, name)
     body = head + number(3, 0) + number(4, 0) + number(5, width) + number(10, number_in_batch)
@@ -105,35 +110,38 @@ def new_rule(family: int, table: str, chain: str, expressions: Iterable[Expressi
 
 
 def delete_rules(family: int, table: str, chain: str) -> NetlinkMessage:
-    """Return the message that empties a chain."""
+    """Return the message that deletes all rules in a chain."""
     return NetlinkMessage(_SUBSYSTEM, _DELRULE, family, text(1, table) + text(2, chain))
 
 
-# what a packet must be
+# Matches
 
 
 def is_ipv4() -> list[Expression]:
-    """Match IPv4, in a family that sees all frames."""
+    """Match IPv4 packets, in a family that sees frames of every protocol."""
     return [_meta(_META_PROTOCOL), _compare(_EQUAL, _ETHERTYPE_IPV4)]
 
 
 def addresses_in(name: str, number_in_batch: int) -> list[Expression]:
-    """Match packets whose source and destination address, eight bytes in one, are in a set."""
+    """Match packets whose concatenated source and destination IPv4 addresses (8 bytes) are in a set."""
     return [_payload(_NETWORK_HEADER, 12, 8), _lookup(name, number_in_batch)]
 
 
 def macs_in(name: str, number_in_batch: int) -> list[Expression]:
-    """Match frames whose destination and source hardware address, twelve bytes in one, are in a set."""
+    """Match frames whose concatenated destination and source MAC addresses (12 bytes) are in a set."""
     return [_payload(_LINK_HEADER, 0, 12), _lookup(name, number_in_batch)]
 
 
 def port_in(name: str, number_in_batch: int, *, source: bool, inside: bool = True) -> list[Expression]:
-    """Match packets whose source or destination port is in a set, or is not; TCP and UDP have them alike."""
+    """Match packets whose source or destination port is in a set, or is not in it if ``inside`` is false.
+
+    This works for both TCP and UDP, which have their ports at the same offsets.
+    """
     return [_payload(_TRANSPORT_HEADER, 0 if source else 2, 2), _lookup(name, number_in_batch, inside=inside)]
 
 
 def transport_in(name: str, number_in_batch: int) -> list[Expression]:
-    """Match packets whose transport protocol, one byte, is in a set."""
+    """Match packets whose transport protocol number (1 byte) is in a set."""
     return [_meta(_META_TRANSPORT), _lookup(name, number_in_batch)]
 
 
@@ -143,7 +151,7 @@ def ends_connection() -> list[Expression]:
 
 
 def pushes_data() -> list[Expression]:
-    """Match TCP segments with PSH: the last of every write has it."""
+    """Match TCP segments with PSH, which is set on the last segment of every write."""
     return [*_is_tcp(), *_tcp_flag(_FLAG_PSH, _NOT_EQUAL)]
 
 
@@ -153,7 +161,7 @@ def pushes_nothing() -> list[Expression]:
 
 
 def exceeds_plain_ack() -> list[Expression]:
-    """Match TCP packets that are longer than any without data."""
+    """Match TCP packets that are too long to be a pure ACK, and so must carry data."""
     return [
         *_is_tcp(),
         _payload(_NETWORK_HEADER, 2, 2),
@@ -162,7 +170,7 @@ def exceeds_plain_ack() -> list[Expression]:
 
 
 def by_chance(percent: float) -> list[Expression]:
-    """Match that share of packets, drawn by the kernel for each."""
+    """Match a percentage of packets at random. The kernel draws a number for each packet."""
     limit = round(percent / 100 * NUMGEN_MODULUS)
     draw = number(1, _REGISTER) + number(2, NUMGEN_MODULUS) + number(3, _NUMGEN_RANDOM) + number(4, 0)
     turn = (
@@ -174,37 +182,37 @@ def by_chance(percent: float) -> list[Expression]:
     )
     return [
         _expression("numgen", draw),
-        _expression("byteorder", turn),  # comparison goes byte by byte
+        _expression("byteorder", turn),  # comparisons are bytewise, so they need big-endian values
         _compare(_LESS, struct.pack(">I", limit)),
     ]
 
 
 def is_original() -> list[Expression]:
-    """Match packets that do not carry the mark of a duplicate."""
+    """Match packets that are not marked as duplicates."""
     return [_meta(_META_MARK), _compare(_NOT_EQUAL, struct.pack("=I", _MARK_OF_DUPLICATE))]
 
 
-# what becomes of it
+# Actions
 
 
 def crosses_cable(*, comes: bool) -> list[Expression]:
-    """Match packets that come from, or else go to, a device other than the loopback."""
+    """Match packets that arrive on (if ``comes``) or leave by a device other than loopback."""
     return [_meta(_META_IIF if comes else _META_OIF), _compare(_NOT_EQUAL, struct.pack("=I", 1))]
 
 
 def drop() -> list[Expression]:
-    """End the packet."""
+    """Drop the packet."""
     verdict = nested(2, nested(2, number(1, _DROP)))
     return [_expression("immediate", number(1, _VERDICT_REGISTER) + verdict)]
 
 
 def set_priority(value: int) -> list[Expression]:
-    """Mark the packet for a class of the qdisc it will leave through (tc-htb: the class's own number)."""
+    """Set the packet's priority, which assigns it to the HTB class with that handle (tc-htb(8))."""
     return _set_meta(_META_PRIORITY, value)
 
 
 def duplicate(device_index: int) -> list[Expression]:
-    """Send a marked copy of the packet out of a device, the original after it."""
+    """Send a marked copy of the packet out of a device, and then let the original continue."""
     load = number(1, _REGISTER) + nested(2, attribute(1, struct.pack("=I", device_index)))
     return [
         *_set_meta(_META_MARK, _MARK_OF_DUPLICATE),
@@ -215,9 +223,11 @@ def duplicate(device_index: int) -> list[Expression]:
 
 
 def queue(queue: int, *, native: bool) -> list[Expression]:
-    """Hand the packet to the program behind a queue, or let it pass when there is none.
+    """Pass the packet to the program that serves a queue, or accept it if no program does.
 
-    native: by nft's own expression; else by iptables' target, which kernels without nft_queue have.
+    Args:
+        native: True to use the nftables queue expression. False to use the iptables NFQUEUE target, for
+            kernels without nft_queue.
     """
     if native:
         return [_expression("queue", _short(1, queue) + _short(2, 1) + _short(3, _QUEUE_BYPASS))]
@@ -225,7 +235,7 @@ def queue(queue: int, *, native: bool) -> list[Expression]:
     return [_expression("target", text(1, "NFQUEUE") + number(2, 3) + attribute(3, info))]
 
 
-# parts
+# Helpers
 
 
 def _set_meta(key: int, value: int) -> list[Expression]:
@@ -242,7 +252,7 @@ def _is_tcp() -> list[Expression]:
 
 
 def _tcp_flag(flag: int, operator: int) -> list[Expression]:
-    """Compare one flag with zero."""
+    """Compare one TCP flag with zero."""
     masked = nested(4, attribute(1, bytes([flag]))) + nested(5, attribute(1, b"\0"))
     return [
         _payload(_TRANSPORT_HEADER, 13, 1),

@@ -1,7 +1,9 @@
-"""Measures what packets between two hosts meet, with sockets of our own in their namespaces.
+"""Measures delay, loss, duplication, reordering and throughput between two hosts.
 
-Datagrams tell a direction apart, which an echo can't: both ends read the same monotonic clock, so the delay
-of one direction is the difference. Runs in a process of its own; its caller gives the sockets.
+A probe uses a sender socket and a receiver socket, which the caller opens in the two hosts' namespaces. It
+sends one-way UDP datagrams because, unlike an echo, they measure each direction separately. Both ends read
+the same monotonic clock, so the one-way delay is the arrival time minus the send time. The functions here
+block, so they run in a process of their own.
 """
 
 from __future__ import annotations
@@ -15,19 +17,23 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-_STAMP: Final = struct.Struct("=QQ")  # number of the datagram, monotonic ns at which it was sent
+_STAMP: Final = struct.Struct("=QQ")  # the datagram's sequence number and monotonic send time in ns
 _SO_TIMESTAMPNS: Final = 35
 _TIMESPEC: Final = struct.Struct("@ll")
 _COUNT_MAX: Final = 1_000_000
 _DELAYS_MAX: Final = 5000
-_QUIET_NS: Final = 5_000_000  # duplicates follow their original closely
+_QUIET_NS: Final = 5_000_000  # the wait for duplicates, which arrive soon after the original
 _BUFFER_BYTES: Final = 4 * 1024 * 1024
-_HEADERS_BYTES: Final = 8 + 20 + 14  # of UDP, IP and Ethernet, which bandwidth counts too
+_HEADERS_BYTES: Final = 8 + 20 + 14  # UDP, IP and Ethernet headers, which count towards bandwidth
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """count datagrams of size_bytes, interval_ns apart; then patience_ns for the last of them."""
+    """The schedule of a probe.
+
+    It sends ``count`` datagrams of ``size_bytes`` each, ``interval_ns`` apart, and then waits up to
+    ``patience_ns`` for them to arrive.
+    """
 
     count: int
     interval_ns: int
@@ -36,7 +42,7 @@ class Plan:
 
 
 class Way:
-    """One direction between two hosts, with what was seen on it so far."""
+    """The sockets for probing one direction between two hosts, and the results so far."""
 
     def __init__(self, sender: socket.socket, receiver: socket.socket) -> None:
         self._sender = sender
@@ -49,11 +55,11 @@ class Way:
         receiver.setblocking(False)
 
     def send(self, number: int, filling: bytes) -> None:
-        """Send a datagram that says when."""
+        """Send a datagram that contains its sequence number and send time."""
         self._sender.sendto(_STAMP.pack(number, time.monotonic_ns()) + filling, self._target)
 
     def take(self) -> None:
-        """Take note of all datagrams that wait."""
+        """Read and record all datagrams that have arrived."""
         while True:
             try:
                 raw = self.receiver.recv(65536)
@@ -70,11 +76,11 @@ class Way:
             self._seen[number] = (time.monotonic_ns() - sent_ns) / 1e6
 
     def has_all(self, count: int) -> bool:
-        """Whether so many different datagrams have come."""
+        """Return whether ``count`` distinct datagrams have arrived."""
         return len(self._seen) == count
 
     def found(self, sent: int) -> dict[str, object]:
-        """Return the fields of a Measurement that packets show."""
+        """Return the fields of a ``Measurement`` that can be computed from the received datagrams."""
         return {
             "sent": sent,
             "received": len(self._seen),
@@ -85,7 +91,7 @@ class Way:
 
 
 def measure(ways: Sequence[Way], plan: Plan) -> None:
-    """Send by plan on all ways at once, and wait for what arrives."""
+    """Send the planned datagrams in all the given directions concurrently, and wait for them to arrive."""
     if not 0 < plan.count <= _COUNT_MAX:
         raise ValueError(f"count must be from 1 to {_COUNT_MAX}, got {plan.count}")
     filling = b"\0" * max(0, plan.size_bytes - _STAMP.size)
@@ -116,7 +122,7 @@ def measure(ways: Sequence[Way], plan: Plan) -> None:
 
 
 def some(delays: list[float]) -> list[float]:
-    """Return delays, of too many for an answer some that are spread evenly."""
+    """Return the delays, or an evenly spaced sample of them if there are too many to fit in a reply."""
     step = -(-len(delays) // _DELAYS_MAX)
     return delays[::step] if step > 1 else delays
 
@@ -124,9 +130,13 @@ def some(delays: list[float]) -> list[float]:
 def measure_rate(
     sender: socket.socket, receiver: socket.socket, duration_ns: int, size_bytes: int
 ) -> dict[str, object]:
-    """Send as much as goes for a while; the rate is taken over the second half, when all buffers are full."""
+    """Send datagrams as fast as possible for ``duration_ns``, and measure the rate at which they arrive.
+
+    The rate is measured over the second half only, when all buffers are full.
+    """
     receiver.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-    # The kernel's times of arrival: a reader that waited for a core would take its backlog for a higher rate.
+    # Use the kernel's arrival timestamps. Otherwise, if this process had to wait for a CPU, it would read its
+    # backlog in a burst and overestimate the rate.
     receiver.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
     wall_offset_ns = time.time_ns() - time.monotonic_ns()
     receiver.setblocking(False)
@@ -170,7 +180,10 @@ def measure_rate(
 
 
 def converse(client: socket.socket, listener: socket.socket, patience_ns: int) -> dict[str, object]:
-    """Connect, ask, be answered, be closed upon; each step within patience. None for what did not happen."""
+    """Time a TCP handshake, one request and response, and the server's close.
+
+    Each socket operation has a timeout of ``patience_ns``. The time is None for a step that did not complete.
+    """
     times: dict[str, object] = {"connect_ms": None, "answer_ms": None, "close_ms": None}
     patience_s = patience_ns / 1e9
     client.settimeout(patience_s)
@@ -192,7 +205,7 @@ def converse(client: socket.socket, listener: socket.socket, patience_ns: int) -
                 if client.recv(64):
                     times["answer_ms"] = _since_ms(started)
         except OSError:
-            pass  # silence is a finding, and the close may still be seen
+            pass  # a missing response is a valid result, and the close may still arrive
         started = time.monotonic_ns()
         server.close()
         try:
@@ -209,7 +222,7 @@ def _since_ms(started_ns: int) -> float:
 
 
 def checksum_errors() -> int:
-    """Return how many UDP datagrams this network namespace has dropped for a wrong checksum."""
+    """Return the number of UDP datagrams that this network namespace has dropped because of a bad checksum."""
     lines = [line.split() for line in Path("/proc/thread-self/net/snmp").read_text().splitlines()]
     names, values = [line for line in lines if line[0] == "Udp:"]
     return int(values[names.index("InCsumErrors")])

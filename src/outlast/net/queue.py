@@ -1,9 +1,11 @@
-"""Holds packets back, or damages them: the kernel queues them to us and waits for our verdict (NFQUEUE).
+"""Delays or corrupts packets in user space. The kernel queues each packet and waits for a verdict (NFQUEUE).
 
-A queue lives in a host's namespace, hooked in before routing, where a packet no longer counts against its
-sender's buffer. Of each packet only its number comes to us, so a verdict is a few bytes, and one verdict
-releases all packets up to a number. Should we die, the kernel lets packets pass (bypass); should we be too
-slow, likewise (fail open). Source: linux/netfilter/nfnetlink_queue.h, libnetfilter_queue.
+A queue is in the receiving host's namespace, at the prerouting hook, where a packet no longer counts against
+its sender's socket buffer. To delay a packet, only its id is needed and not its payload. A verdict is a few
+bytes, and one batch verdict releases every packet up to an id.
+
+The kernel lets new packets pass if this process has died (bypass) or is too slow (fail open). Sources:
+linux/netfilter/nfnetlink_queue.h, libnetfilter_queue.
 """
 
 from __future__ import annotations
@@ -38,21 +40,24 @@ _SO_RCVBUFFORCE: Final = 33
 
 _PACKETS_MAX: Final = 1_000_000
 _BUFFER_BYTES: Final = 64 * 1024 * 1024
-_BURST: Final = 256  # packets taken before those that are due are let go
+_BURST: Final = 256  # the most packets to read before releasing those that are due
 _STRAGGLERS_S: Final = 0.003
 _LAST_ID: Final = 0x7FFFFFFF
 _ID_PLACE: Final = (
     HEADER.size + 4 + 4
-)  # after the netlink header, the family header and the first attribute's
+)  # after the netlink header, the family header and the first attribute's header
 _ATTRIBUTES_PLACE: Final = HEADER.size + 4
 _packet_id = struct.Struct(">I").unpack_from
 
 
 class Queue:
-    """One queue of the network namespace in which it is made.
+    """An NFQUEUE queue in the current network namespace.
 
-    whole: see packets in full, one as the wire has it. host: a pidfd of the host's init; with it we end, for
-    our socket alone would keep the namespace alive.
+    Args:
+        whole: Whether to receive each packet's full contents, segmented as on the wire, instead of only its
+            id.
+        host: A pidfd of the host's init. The queue is closed when that process exits, because the queue's
+            socket would otherwise keep the host's namespace alive.
     """
 
     def __init__(self, queue: int, *, whole: bool, host: int | None = None) -> None:
@@ -62,7 +67,7 @@ class Queue:
         self.socket = self.netlink.socket
         with contextlib.suppress(OSError):
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-            # Beyond the machine's own limit; refused to an ordinary user, for whom the limit has to do.
+            # Exceed the system-wide limit. An ordinary user may not, and keeps the capped size set above.
             self.socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
         self.socket.setsockopt(_SOL_NETLINK, _NETLINK_NO_ENOBUFS, 1)
         copy = (0xFFFF, _COPY_PACKET) if whole else (0, _COPY_META)
@@ -77,7 +82,7 @@ class Queue:
         self.netlink.request(NetlinkMessage(_SUBSYSTEM, _CONFIG, _AF_UNSPEC, body, resource=self.number))
 
     def waiting(self) -> Iterator[bytes]:
-        """Yield what the kernel has for us now, up to a burst."""
+        """Yield the messages that the kernel has queued, up to ``_BURST`` of them, without blocking."""
         receive = self.socket.recv
         for _ in range(_BURST):
             try:
@@ -86,18 +91,18 @@ class Queue:
                 return
 
     def release_up_to(self, packet: int) -> None:
-        """Let every packet up to a number pass."""
+        """Accept every packet up to and including this id."""
         self.socket.send(self._answer(_VERDICT_BATCH, packet))
 
     def release(self, packets: list[int]) -> None:
-        """Let some packets pass, in that order."""
+        """Accept these packets, in the given order."""
         for start in range(0, len(packets), _BURST):
             self.socket.send(
                 b"".join(self._answer(_VERDICT, packet) for packet in packets[start : start + _BURST])
             )
 
     def replace(self, packet: int, payload: bytes) -> None:
-        """Let a packet pass with other content."""
+        """Accept a packet with its contents replaced by ``payload``."""
         self.socket.send(self._answer(_VERDICT, packet, attribute(_ATTR_PAYLOAD, payload)))
 
     def _answer(self, kind: int, packet: int, more: bytes = b"") -> bytes:
@@ -108,10 +113,11 @@ class Queue:
 
 
 class Wander:
-    """A delay that wanders between points drawn uniformly from delay ± jitter, in straight lines.
+    """A random delay that varies smoothly, so that jitter does not reorder packets.
 
-    From one point to the next it takes twice the jitter, so it never falls faster than time goes by: packets
-    keep their order, and yet the delay is spread evenly around its middle.
+    The delay is interpolated linearly between points drawn uniformly from delay ± jitter. The points are
+    twice the jitter apart in time, so the delay never falls faster than time advances. Packets therefore keep
+    their order, while the delay is still spread symmetrically around its mean.
     """
 
     def __init__(self, delay_ns: int, jitter_ns: int, rng: random.Random) -> None:
@@ -123,11 +129,11 @@ class Wander:
         self._to_at = 0
 
     def delay_ns(self, now_ns: int) -> int:
-        """Return the delay now; times must not go back."""
+        """Return the delay at this time. ``now_ns`` must never decrease between calls."""
         if not self._jitter:
             return self._delay
         while now_ns >= self._to_at:
-            # After a pause the line goes on from now: packets before it have long gone.
+            # After an idle period, resume near the current time. Earlier packets were released long ago.
             self._from, self._from_at = self._to, max(self._to_at, now_ns - 2 * self._jitter)
             self._to = self._delay + self._rng.randint(-self._jitter, self._jitter)
             self._to_at = self._from_at + 2 * self._jitter
@@ -138,7 +144,7 @@ class Wander:
 
 
 class Handler(ABC):
-    """What becomes of the packets of one queue."""
+    """Processes the packets of one queue."""
 
     def __init__(self, queue: Queue) -> None:
         self.queue = queue
@@ -146,39 +152,39 @@ class Handler(ABC):
     @property
     @abstractmethod
     def due_ns(self) -> int | None:
-        """When the next packet is to be let go, on the monotonic clock; None when none is held."""
+        """The monotonic time at which the next packet must be released, or None if no packet is held."""
 
     @abstractmethod
     def take(self) -> None:
-        """Take the packets that wait."""
+        """Read the packets that are waiting in the queue."""
 
     @abstractmethod
     def release(self, now_ns: int) -> None:
-        """Let go what is due."""
+        """Release the packets that are due."""
 
 
 class HoldInOrder(Handler):
-    """Delays packets; due times never go back, so one verdict serves all that are due."""
+    """Delays packets without reordering them. Due times never decrease, so one verdict releases all due packets."""
 
     def __init__(self, queue: Queue, conditions: Conditions, rng: random.Random) -> None:
         super().__init__(queue)
-        self._held: deque[tuple[int, int]] = deque()  # due ns, packet
+        self._held: deque[tuple[int, int]] = deque()  # (due time in ns, packet id)
         self._wander = Wander(int(conditions.delay_ms * 1e6), int(conditions.jitter_ms * 1e6), rng)
 
     @property
     def due_ns(self) -> int | None:
-        """When the oldest is due."""
+        """The due time of the oldest held packet."""
         return self._held[0][0] if self._held else None
 
     def take(self) -> None:
-        """Give each its due time."""
+        """Read the waiting packets and assign each a due time."""
         clock, delay, hold = time.monotonic_ns, self._wander.delay_ns, self._held.append
         for raw in self.queue.waiting():
             now = clock()
             hold((now + delay(now), _packet_id(raw, _ID_PLACE)[0]))
 
     def release(self, now_ns: int) -> None:
-        """Let go all up to the newest that is due."""
+        """Release all due packets with one batch verdict."""
         newest = None
         while self._held and self._held[0][0] <= now_ns:
             newest = self._held.popleft()[1]
@@ -187,7 +193,7 @@ class HoldInOrder(Handler):
 
 
 class HoldInAnyOrder(Handler):
-    """Delays packets, each by a time of its own."""
+    """Delays each packet by an independent random time, which can reorder packets."""
 
     def __init__(self, queue: Queue, conditions: Conditions, rng: random.Random) -> None:
         super().__init__(queue)
@@ -197,17 +203,17 @@ class HoldInAnyOrder(Handler):
 
     @property
     def due_ns(self) -> int | None:
-        """When the first is due."""
+        """The earliest due time of any held packet."""
         return self._held[0][0] if self._held else None
 
     def take(self) -> None:
-        """Draw each its due time."""
+        """Read the waiting packets and assign each a random due time."""
         for raw in self.queue.waiting():
             delay = max(0, self._delay + self._rng.randint(-self._jitter, self._jitter))
             heapq.heappush(self._held, (time.monotonic_ns() + delay, _packet_id(raw, _ID_PLACE)[0]))
 
     def release(self, now_ns: int) -> None:
-        """Let go those that are due, in the order of their times."""
+        """Release the packets that are due, in order of their due times."""
         ready = []
         while self._held and self._held[0][0] <= now_ns:
             ready.append(heapq.heappop(self._held)[1])
@@ -215,7 +221,7 @@ class HoldInAnyOrder(Handler):
 
 
 class Damage(Handler):
-    """Flips one bit of each packet; its checksums stay as they were."""
+    """Flips one bit in each packet, without updating its checksums."""
 
     due_ns = None
 
@@ -224,25 +230,29 @@ class Damage(Handler):
         self._rng = rng
 
     def take(self) -> None:
-        """Damage each and let it go."""
+        """Corrupt each waiting packet and release it immediately."""
         for raw in self.queue.waiting():
             self.queue.replace(_packet_id(raw, _ID_PLACE)[0], flip_a_bit(_payload(raw), self._rng))
 
     def release(self, now_ns: int) -> None:
-        """None is held."""
+        """Do nothing: this handler never holds a packet."""
 
 
 def holding(queue: Queue, conditions: Conditions, rng: random.Random) -> Handler:
-    """Return what delays a queue's packets as conditions say."""
+    """Return the handler that delays a queue's packets according to ``conditions``."""
     return (HoldInAnyOrder if conditions.reorder else HoldInOrder)(queue, conditions, rng)
 
 
 def serve(handlers: Mapping[int, Handler], control: socket.socket) -> None:
-    """Handle queues until each of them is over.
+    """Serve queues until all of them have been stopped.
 
-    control: brings numbers of handlers whose queues are over, 32 bits each; their packets are let go, which
-    an empty answer confirms. When its other end is closed, all are over. With a host its queues end, for our
-    socket alone would keep its namespace alive.
+    A queue also stops when its host's init exits, because its socket would otherwise keep the host's
+    namespace alive.
+
+    Args:
+        handlers: The handlers, keyed by the numbers that ``control`` uses for them.
+        control: Receives the numbers of the handlers to stop, as 32-bit integers. Their packets are released,
+            and then ``done`` is sent in reply. Closing the other end stops all handlers.
     """
     live = dict(handlers)
     while live:
@@ -262,7 +272,7 @@ def serve(handlers: Mapping[int, Handler], control: socket.socket) -> None:
                 due = handler.due_ns
                 if due is not None and (due_ns is None or due < due_ns):
                     due_ns = due
-            # select(2) for its microseconds
+            # Use select(2), because its timeout has microsecond resolution.
             timeout_s = None if due_ns is None else max(0.0, (due_ns - time.monotonic_ns()) / 1e9)
             readable, _, _ = select.select(watched, [], [], timeout_s)
         gone = {place for place, handler in live.items() if handler.queue.host in readable}
@@ -278,7 +288,7 @@ def serve(handlers: Mapping[int, Handler], control: socket.socket) -> None:
 
 
 def release_all(queues: Sequence[Queue]) -> None:
-    """Let everything pass, and what still comes for a moment after the rules have gone."""
+    """Release all queued packets, including any that arrive just after the rules have been removed."""
     until = time.monotonic() + _STRAGGLERS_S
     while True:
         for queue in queues:
@@ -292,9 +302,9 @@ def release_all(queues: Sequence[Queue]) -> None:
 
 
 def flip_a_bit(packet: bytes, rng: random.Random) -> bytes:
-    """Return an IPv4 packet with one bit behind its header flipped.
+    """Return an IPv4 packet with one random bit flipped after its IP header.
 
-    One without content comes back as it is.
+    A packet that has no payload is returned unchanged.
     """
     start = (packet[0] & 0x0F) * 4
     if len(packet) <= start:
@@ -304,7 +314,7 @@ def flip_a_bit(packet: bytes, rng: random.Random) -> bytes:
 
 
 def _payload(raw: bytes) -> bytes:
-    """Return the packet in a message from the kernel."""
+    """Extract the packet from a kernel queue message."""
     place = _ATTRIBUTES_PLACE
     while place + 4 <= len(raw):
         length, kind = struct.unpack_from("=HH", raw, place)

@@ -1,7 +1,8 @@
-"""Links, addresses and queues of a network namespace, by rtnetlink.
+"""Configures the links, addresses and qdiscs of a network namespace through rtnetlink.
 
-The few requests that a lab needs: bridges, veth pairs, addresses, htb classes. A library for all of rtnetlink takes a
-fifth of a second and 16 MiB to import, in each lab.
+Only the few requests that a lab needs are implemented: bridges, veth pairs, addresses and HTB classes. A full
+rtnetlink library would take 0.2 s and 16 MiB to import, in every lab.
+
 Sources: rtnetlink(7), linux/rtnetlink.h, linux/if_link.h, linux/pkt_sched.h.
 """
 
@@ -27,15 +28,15 @@ from outlast.net.netlink import (
 )
 
 ROOT: Final = 0xFFFFFFFF
-"""The parent of a device's outermost queue."""
+"""The parent handle of a device's root qdisc (TC_H_ROOT)."""
 
 LOOPBACK: Final = 1
 """The index of lo in every namespace."""
 
 _NEW_LINK, _DEL_LINK, _NEW_ADDRESS, _DEL_ADDRESS = 16, 17, 20, 21
 _NEW_QUEUE, _DEL_QUEUE, _NEW_CLASS, _DEL_CLASS = 36, 37, 40, 41
-_LINK: Final = struct.Struct("=BxHiII")  # family, type, index, flags, which flags change
-_ADDRESS: Final = struct.Struct("=BBBBI")  # family, length of the prefix, flags, scope, index
+_LINK: Final = struct.Struct("=BxHiII")  # family, type, index, flags, mask of flags to change
+_ADDRESS: Final = struct.Struct("=BBBBI")  # family, prefix length, flags, scope, index
 _TRAFFIC: Final = struct.Struct("=BxxxiIII")  # family, index, handle, parent, info
 _UP: Final = 1
 _NO_ARP: Final = 0x80
@@ -50,12 +51,12 @@ _ETHERNET: Final = 1
 _RATE: Final = struct.Struct("=BBHhHI")  # cell_log, link layer, overhead, cell_align, mpu, bytes a second
 _RATE_MAX: Final = 0xFFFFFFFF
 _NETEM: Final = struct.Struct("=IIIIII")  # tc_netem_qopt: latency, limit, loss, gap, duplicate, jitter
-_NETEM_PACKETS_MAX: Final = 1_000_000  # netem drops what exceeds its limit
-_TICK_NS: Final = 64  # what a packet scheduler counts time in: PSCHED_SHIFT in net/pkt_sched.h
+_NETEM_PACKETS_MAX: Final = 1_000_000  # netem drops packets beyond its limit
+_TICK_NS: Final = 64  # the packet scheduler's unit of time: PSCHED_SHIFT in net/pkt_sched.h
 
 
 class RtNetlink(Netlink):
-    """Changes the network namespace that it was made in. Every request raises OSError with the kernel's reason."""
+    """Configures the network namespace in which it was opened. A failed request raises OSError."""
 
     def __init__(self) -> None:
         super().__init__(NETLINK_ROUTE)
@@ -63,12 +64,15 @@ class RtNetlink(Netlink):
     # links
 
     def add_bridge(self, name: str) -> None:
-        """Make a bridge that forwards from its first moment on."""
+        """Create a bridge with no forwarding delay."""
         data = nested(_INFO_DATA, _word(_BRIDGE_FORWARD_DELAY, 0))
         self._new(_NEW_LINK, _LINK.pack(0, 0, 0, 0, 0), _name(name), _info("bridge", data))
 
     def add_pair(self, near: str, far: str, mac: str, pid: int) -> None:
-        """Make a veth pair: near here, far with a hardware address in the network namespace of pid."""
+        """Create a veth pair.
+
+        ``near`` stays here, and ``far`` gets ``mac`` and goes to the namespace of ``pid``.
+        """
         peer = _LINK.pack(0, 0, 0, 0, 0) + b"".join(
             (
                 _name(far),
@@ -84,35 +88,33 @@ class RtNetlink(Netlink):
         self._ask(_DEL_LINK, _LINK.pack(0, 0, index, 0, 0))
 
     def switch(self, index: int, *, up: bool) -> None:
-        """Switch a device on or off."""
+        """Set a device up or down."""
         self._ask(_NEW_LINK, _LINK.pack(0, 0, index, _UP if up else 0, _UP))
 
     def answer_neighbours(self, index: int, *, answers: bool) -> None:
-        """Have a device tell its neighbours who has its address, or tell nobody. Source: netdevice(7), IFF_NOARP."""
+        """Enable or disable ARP on a device. Source: IFF_NOARP in netdevice(7)."""
         self._ask(_NEW_LINK, _LINK.pack(0, 0, index, 0 if answers else _NO_ARP, _NO_ARP))
 
     def plug(self, index: int, bridge: int) -> None:
-        """Plug a device into a bridge, and switch it on."""
+        """Attach a device to a bridge and set it up."""
         self._ask(_NEW_LINK, _LINK.pack(0, 0, index, _UP, _UP), _word(_LINK_MASTER, bridge))
 
     def bundle_segments(self, index: int, most: int) -> None:
-        """Set how many segments a device may send as one."""
+        """Set the maximum number of segments that a device may send as one GSO packet."""
         self._ask(_NEW_LINK, _LINK.pack(0, 0, index, 0, 0), _word(_LINK_SEGMENTS_MAX, most))
 
     def add_address(self, index: int, interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface) -> None:
-        """Give a device an address."""
         self._new(_NEW_ADDRESS, _address(index, interface))
 
     def remove_address(
         self, index: int, interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface
     ) -> None:
-        """Take an address from a device."""
         self._ask(_DEL_ADDRESS, _address(index, interface))
 
-    # queues
+    # qdiscs and classes
 
     def add_htb(self, index: int, handle: int) -> None:
-        """Put a queue of classes on a device; what belongs to no class passes at once."""
+        """Add an HTB root qdisc to a device. Packets that belong to no class pass through without delay."""
         start = struct.pack("=IIIII", _HTB_VERSION, _HTB_RATE_TO_QUANTUM, 0, 0, 0)
         options = nested(_TC_OPTIONS, attribute(_HTB_ROOT, start))
         self._new(_NEW_QUEUE, _traffic(index, handle, ROOT), text(_TC_KIND, "htb"), options)
@@ -120,7 +122,13 @@ class RtNetlink(Netlink):
     def add_htb_class(
         self, index: int, handle: int, parent: int, *, rate: int, quantum: int, burst: int
     ) -> None:
-        """Add a class. rate: bytes a second, and no more is ever lent to it. quantum, burst: bytes."""
+        """Add an HTB class.
+
+        Args:
+            rate: The rate in bytes per second. It is also the ceiling, so the class never borrows bandwidth.
+            quantum: The class's quantum, in bytes.
+            burst: The size of its token bucket, in bytes.
+        """
         limit = _RATE.pack(0, _ETHERNET, 0, -1, 0, rate)
         buffer = burst * 1_000_000_000 // rate // _TICK_NS
         body = limit + limit + struct.pack("=IIIII", buffer, buffer, quantum, 0, 0)
@@ -128,25 +136,25 @@ class RtNetlink(Netlink):
         self._new(_NEW_CLASS, _traffic(index, handle, parent), text(_TC_KIND, "htb"), options)
 
     def remove_htb_class(self, index: int, handle: int, parent: int) -> None:
-        """Remove a class and what is queued in it."""
+        """Remove an HTB class, which drops the packets that are queued in it."""
         self._ask(_DEL_CLASS, _traffic(index, handle, parent))
 
     def add_pfifo(self, index: int, parent: int, packets: int) -> None:
-        """Have a class hold so many packets back, first in, first out."""
+        """Attach a FIFO qdisc with room for this many packets to a class."""
         options = attribute(_TC_OPTIONS, struct.pack("=I", packets))
         self._new(_NEW_QUEUE, _traffic(index, 0, parent), text(_TC_KIND, "pfifo"), options)
 
     def add_delay_class(
         self, index: int, handle: int, parent: int, *, delay_ms: float, jitter_ms: float
     ) -> None:
-        """Add an htb class of unlimited rate in which netem delays each packet, uniformly within delay ± jitter."""
+        """Add an unlimited HTB class in which netem delays each packet, uniformly within delay ± jitter."""
         self.add_htb_class(index, handle, parent, rate=_RATE_MAX, quantum=1 << 16, burst=1 << 24)
         delay, jitter = (round(ms * 1e6 / _TICK_NS) for ms in (delay_ms, jitter_ms))
         options = attribute(_TC_OPTIONS, _NETEM.pack(delay, _NETEM_PACKETS_MAX, 0, 0, 0, jitter))
         self._new(_NEW_QUEUE, _traffic(index, 0, handle), text(_TC_KIND, "netem"), options)
 
     def remove_queue(self, index: int, handle: int) -> None:
-        """Remove a device's outermost queue with all that is in it."""
+        """Remove a device's root qdisc, with all its classes and queued packets."""
         self._ask(_DEL_QUEUE, _traffic(index, handle, ROOT))
 
     def _new(self, kind: int, *parts: bytes) -> None:
@@ -157,11 +165,11 @@ class RtNetlink(Netlink):
 
 
 def index_of(name: str) -> int | None:
-    """Return the index of a device of this thread's network namespace; None when there is none of that name."""
+    """Return the index of a device in this thread's network namespace, or None if it does not exist."""
     try:
         return socket.if_nametoindex(name)
     except OSError as error:
-        if error.errno not in (None, errno.ENODEV):  # Python raises it without a number
+        if error.errno not in (None, errno.ENODEV):  # Python raises this error without an errno
             raise
         return None
 

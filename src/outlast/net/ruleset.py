@@ -1,20 +1,28 @@
-"""From rules to what the kernel is told. Pure: the same rules give the same messages, whatever there was before.
+"""Translates network rules into nftables batches and traffic classes.
 
-Tables, each made and replaced whole in one transaction, so that all of a fault begins at the same packet:
+The functions are pure: the same rules always produce the same messages, whatever the kernel's previous state.
+Each table is replaced completely in one transaction, so all of its changes take effect at the same packet.
 
-    bridge   at the forward hook of the bridge that joins all hosts: cuts, losses, marks for shaping. The
-             tool's own traffic, which comes from or goes to the bridge itself, never passes there.
-    port     at the egress of the bridge's ports: duplicates, of packets as the wire carries them.
-    queue    one for each queue of a host, in its namespace, before routing: packets to delay or damage.
+When Outlast owns the bridge, there are three kinds of table:
 
-A host that comes back from a power-off is under the first by itself; the others are made for it again. All three
-know a host by its hardware address, so a rule also covers a virtual address, for as long as the host holds it.
+- The bridge table, at the forward hook of the bridge that joins all hosts, drops packets and assigns them to
+  traffic classes. Outlast's own traffic starts or ends at the bridge itself, so it never passes this hook.
+- The port table, at the egress hook of the bridge's ports, duplicates packets as they appear on the wire.
+- A queue table, at the prerouting hook in a host's namespace, diverts packets to one queue, which delays or
+  corrupts them.
 
-Where the bridge is not ours to filter, each host has in its own namespace, instead of the first two:
+The bridge table applies automatically to a host that is powered on again, whereas the others are recreated
+for it. All three identify a host by its MAC address, so a rule also covers a virtual IP for as long as the
+host holds it.
 
-    host     before routing: cuts and losses of what it receives; after it: marks for shaping of what it sends.
-    port     at the egress of its own device: duplicates of what it sends.
-    cable    before and after routing: nothing passes, while its cable is pulled.
+When Outlast cannot filter on the bridge, each host has these tables in its own namespace instead of the first
+two:
+
+- The host table drops received packets at prerouting, and assigns sent packets to traffic classes at
+  postrouting.
+- The sending table, at the egress hook of the host's own device, duplicates sent packets.
+- The cable table, at prerouting and postrouting, drops all traffic except loopback while the host is
+  disconnected.
 """
 
 from __future__ import annotations
@@ -32,7 +40,7 @@ from outlast.net.netlink import NetlinkMessage
 TABLE: Final = "outlast"
 HTB_MAJOR: Final = 1
 ANY_SERVER: Final = "*"
-"""In place of an address: every other machine that listens on one of a rule's ports."""
+"""A wildcard address that stands for any other machine that listens on one of a rule's ports."""
 _TRANSPORTS_WITH_PORTS: Final = (b"\x06", b"\x11")
 _CHAIN: Final = "packets"
 _RECEIVED: Final = "received"
@@ -42,16 +50,16 @@ _MINOR_FIRST: Final = 0x10
 _NUMBERS: Final = 0x10000
 
 Pair = tuple[str, str]
-"""Source and destination address."""
+"""A source address and a destination address."""
 
 
 def hardware_address(address: str) -> bytes:
-    """Return the hardware address that the host with an IP address has at a bridge of ours."""
+    """Return the MAC address that a host with this IP address has on Outlast's own bridge."""
     return b"\x02\x00" + ipaddress.ip_address(address).packed[-4:]
 
 
 def pairs(rule: Rule) -> Iterator[Pair]:
-    """Yield the directed pairs of a rule whose hosts stand as addresses."""
+    """Yield each (source, destination) pair of a rule whose hosts are given as addresses."""
     for source in rule.sources:
         for destination in rule.destinations:
             if source != destination:
@@ -59,10 +67,10 @@ def pairs(rule: Rule) -> Iterator[Pair]:
 
 
 def with_netem(rules: Sequence[Rule]) -> list[Rule]:
-    """Return the rules, with by_netem set on those whose delay netem is to make.
+    """Return the rules, with ``by_netem`` set on those whose delay netem will produce.
 
-    A packet passes through one traffic class only. On each link a bandwidth limit gets it, else the oldest delay;
-    further delays go through queues, so that they add up.
+    A packet can pass through only one traffic class. On each link, a bandwidth limit has priority for that
+    class, followed by the oldest delay that suits netem. Any other delays use NFQUEUE, so that they add up.
     """
     taken = {pair for rule in rules if rule.conditions.rate_kbit for pair in pairs(rule)}
     chosen = []
@@ -76,7 +84,11 @@ def with_netem(rules: Sequence[Rule]) -> list[Rule]:
 
 @dataclass(frozen=True, slots=True)
 class TrafficClass:
-    """An htb class for packets to one host: it limits their rate, or else delays them. minor: its number there."""
+    """An HTB class that rate-limits or delays packets to one host.
+
+    Attributes:
+        minor: The minor number of the class's handle on its device.
+    """
 
     destination: str
     minor: int
@@ -84,7 +96,7 @@ class TrafficClass:
 
 
 def traffic_classes(rules: Sequence[Rule]) -> list[TrafficClass]:
-    """Return the classes that rules need on the bridge's ports, one a directed pair."""
+    """Return the classes that the rules need on the bridge's ports, one per rule and (source, destination) pair."""
     return [
         TrafficClass(destination, _minor(rule, source), rule.conditions)
         for rule in rules
@@ -94,24 +106,27 @@ def traffic_classes(rules: Sequence[Rule]) -> list[TrafficClass]:
 
 
 def held_queue(rule: Rule) -> int:
-    """Return the number of the queue on which a rule's packets are held back."""
+    """Return the number of the queue that delays a rule's packets."""
     return rule.id * 2 % _NUMBERS
 
 
 def damaged_queue(rule: Rule) -> int:
-    """Return the number of the queue on which a rule's packets are damaged."""
+    """Return the number of the queue that corrupts a rule's packets."""
     return (rule.id * 2 + 1) % _NUMBERS
 
 
 def counts_packets(rule: Rule) -> bool:
-    """Whether conditions are about single packets, which a virtual wire carries in bundles up to 64 KiB."""
+    """Return whether a rule must see individual packets.
+
+    A virtual link normally carries them merged into GSO packets of up to 64 KiB.
+    """
     wanted = rule.conditions
     shares = wanted.loss_percent, wanted.duplicate_percent, wanted.corrupt_percent
     return wanted.reorder or wanted.rate_kbit > 0 or any(0 < share < 100 for share in shares)
 
 
 def bridge_table(rules: Sequence[Rule]) -> list[NetlinkMessage]:
-    """Return the batch for the bridge; without rules there is no table after it."""
+    """Return the batch that replaces the bridge table, or removes it if no rule needs it."""
     table = _Table(nft.FAMILY_BRIDGE, by_mac=True)
     table.chain(_CHAIN, nft.HOOK_FORWARD, 0)
     cut = [pair for rule in rules if _is_plain_cut(rule) for pair in pairs(rule)]
@@ -132,7 +147,7 @@ def bridge_table(rules: Sequence[Rule]) -> list[NetlinkMessage]:
 
 
 def sending_classes(rules: Sequence[Rule], address: str) -> list[TrafficClass]:
-    """Return the classes that a host needs on its own device for what it sends, one a destination."""
+    """Return the classes that a host needs on its own device for outgoing packets, one per rule and destination."""
     return [
         TrafficClass(destination, _numbered(rule, place), rule.conditions)
         for rule in rules
@@ -143,7 +158,7 @@ def sending_classes(rules: Sequence[Rule], address: str) -> list[TrafficClass]:
 
 
 def host_table(rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
-    """Return the batch for the namespace of the host with an address; without rules there is no table after it."""
+    """Return the batch that replaces one host's host table, or removes it if no rule needs it."""
     table = _Table(nft.FAMILY_IPV4)
     table.chain(_RECEIVED, nft.HOOK_PREROUTING, _BEFORE_ROUTING - 1)
     table.chain(_SENT, nft.HOOK_POSTROUTING, 0)
@@ -161,7 +176,7 @@ def host_table(rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
 
 
 def sending_table(rules: Sequence[Rule], address: str, device: str, index: int) -> list[NetlinkMessage]:
-    """Return the batch for a host's own device, by name and index: duplicates of what it sends."""
+    """Return the batch that duplicates a host's outgoing packets on its own device, given by name and index."""
     table = _Table(nft.FAMILY_NETDEV)
     table.chain(device, nft.HOOK_EGRESS, 0, device)
     for rule in rules:
@@ -173,7 +188,7 @@ def sending_table(rules: Sequence[Rule], address: str, device: str, index: int) 
 
 
 def cable_table(*, plugged: bool) -> list[NetlinkMessage]:
-    """Return the batch that pulls a host's cable, from within, or plugs it in again."""
+    """Return the batch that disconnects or reconnects a host from inside its own network namespace."""
     table = _Table(nft.FAMILY_IPV4, f"{TABLE}-cable")
     if not plugged:
         table.chain(_RECEIVED, nft.HOOK_PREROUTING, _BEFORE_ROUTING - 2)
@@ -184,9 +199,10 @@ def cable_table(*, plugged: bool) -> list[NetlinkMessage]:
 
 
 def cut_table(name: str, rules: Sequence[Rule], address: str, *, owned: bool = False) -> list[NetlinkMessage]:
-    """Return the batch by which one machine, whose peers we leave alone, drops what it sends and receives.
+    """Return the batch that partitions one machine from its peers, without changing anything on the peers.
 
-    A peer may be ``ANY_SERVER``. owned: see ``nft.new_table``.
+    The machine drops the matching packets that it sends as well as those that it receives. A peer may be
+    ``ANY_SERVER``. For ``owned``, see ``nft.new_table``.
     """
     table = _Table(nft.FAMILY_IPV4, name, owned=owned)
     for chain, hook, end in ((_SENT, nft.HOOK_POSTROUTING, 0), (_RECEIVED, nft.HOOK_PREROUTING, 1)):
@@ -202,7 +218,10 @@ def cut_table(name: str, rules: Sequence[Rule], address: str, *, owned: bool = F
 
 
 def silence_table(name: str, open_ports: Collection[int]) -> list[NetlinkMessage]:
-    """Return the batch that pulls a machine's cable, for IPv4 and IPv6, except for some ports that it listens on."""
+    """Return the batch that drops a machine's TCP and UDP traffic, except on its local ports ``open_ports``.
+
+    It covers both IPv4 and IPv6. Loopback traffic is not affected.
+    """
     table = _Table(nft.FAMILY_INET, name)
     ports = table._set([struct.pack(">H", port) for port in sorted(open_ports)])
     transport = nft.transport_in(*table._set(_TRANSPORTS_WITH_PORTS))
@@ -214,14 +233,15 @@ def silence_table(name: str, open_ports: Collection[int]) -> list[NetlinkMessage
 
 
 def remove_table(family: int, name: str) -> list[NetlinkMessage]:
-    """Return the batch that removes a table, whether or not it is there."""
+    """Return the batch that removes a table if it exists."""
     return _Table(family, name).messages()
 
 
 def port_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> list[NetlinkMessage]:
-    """Return the batch for the bridge's ports. ports.
+    """Return the batch that replaces the port table, which duplicates packets on the bridge's ports.
 
-    Name and index of the device of each host that is on.
+    Args:
+        ports: The name and index of the bridge port of each powered-on host, keyed by the host's address.
     """
     table = _Table(nft.FAMILY_NETDEV, by_mac=True)
     for address, (device, index) in sorted(ports.items()):
@@ -239,10 +259,17 @@ def port_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> l
 def queue_table(
     rule: Rule, address: str, damages: bool, *, native: bool, by_mac: bool = False
 ) -> list[NetlinkMessage]:
-    """Return the batch for a queue of the host with an address. native: see nft.queue. by_mac: see _Table."""
+    """Return the batch that diverts a rule's packets to a queue on the host at ``address``.
+
+    Args:
+        damages: True for the queue that corrupts packets, False for the one that delays them.
+        native: See ``nft.queue``.
+        by_mac: See ``_Table``.
+    """
     queue = damaged_queue(rule) if damages else held_queue(rule)
     table = _Table(nft.FAMILY_IPV4, _queue_table_name(queue), by_mac)
-    # What is damaged is held back afterwards, like all else. An accepted packet goes on at the next table.
+    # Corruption comes first, so that corrupted packets are delayed like all others. A packet that one queue
+    # accepts continues at the next table.
     table.chain(_CHAIN, nft.HOOK_PREROUTING, _BEFORE_ROUTING + (not damages))
     chance = nft.by_chance(rule.conditions.corrupt_percent) if damages else []
     for matched in table.match(rule, (pair for pair in pairs(rule) if pair[1] == address)):
@@ -251,7 +278,7 @@ def queue_table(
 
 
 def silence_queue_table(queue: int) -> NetlinkMessage:
-    """Return the message after which no packet is handed to a queue any more."""
+    """Return the message that stops diverting packets to a queue, by emptying its chain."""
     return nft.delete_rules(nft.FAMILY_IPV4, _queue_table_name(queue), _CHAIN)
 
 
@@ -273,7 +300,7 @@ def _is_plain_cut(rule: Rule) -> bool:
 
 
 def _minor(rule: Rule, source: str) -> int:
-    """Return a class number that, among a few rules at a time, no other rule and no other source has."""
+    """Return a class number for a rule and source. It is unique as long as only a few rules are active at once."""
     return _numbered(rule, rule.sources.index(source))
 
 
@@ -283,7 +310,11 @@ def _numbered(rule: Rule, place: int) -> int:
 
 @dataclass(slots=True)
 class _Table:
-    """Collects chains, sets and rules of one table. by_mac: hosts are known by ``hardware_address``."""
+    """Builds the chains, sets and rules of one table.
+
+    Attributes:
+        by_mac: Whether to identify hosts by MAC address (see ``hardware_address``) instead of by IP address.
+    """
 
     family: int
     name: str = TABLE
@@ -295,7 +326,6 @@ class _Table:
     _rules: list[NetlinkMessage] = field(default_factory=list)
 
     def chain(self, name: str, hook: int, priority: int, device: str | None = None) -> None:
-        """Add a chain."""
         self._chains.append(nft.new_chain(self.family, self.name, name, hook, priority, device))
 
     def add(self, chain: str, expressions: Sequence[nft.Expression]) -> None:
@@ -304,7 +334,7 @@ class _Table:
         self._rules.append(nft.new_rule(self.family, self.name, chain, [*sort, *expressions]))
 
     def link(self, way: Sequence[Pair]) -> list[nft.Expression]:
-        """Match packets of any of the directed pairs."""
+        """Match the packets of any of these (source, destination) pairs."""
         if self.by_mac:
             frames = {hardware_address(d) + hardware_address(s) for s, d in way}
             return nft.macs_in(*self._set(sorted(frames)))
@@ -312,7 +342,10 @@ class _Table:
         return nft.addresses_in(*self._set(sorted(keys)))
 
     def match(self, rule: Rule, way: Iterator[Pair] | Sequence[Pair]) -> Iterator[list[nft.Expression]]:
-        """Yield matches that together are a rule's packets on some of its pairs, no packet in two of them."""
+        """Yield matches that together select a rule's packets on the given pairs.
+
+        No packet matches more than one.
+        """
         some = list(way)
         if not some:
             return
@@ -331,14 +364,14 @@ class _Table:
                 yield [*self.link(some), *transport, *which, *kind]
 
     def match_servers(self, rule: Rule, *, comes: bool) -> Iterator[list[nft.Expression]]:
-        """Yield matches for a rule's packets that come from, or else go to, its ports on any other machine."""
+        """Yield matches for packets that come from (if ``comes``) or go to a rule's ports on any other machine."""
         transport = nft.transport_in(*self._set(_TRANSPORTS_WITH_PORTS))
         ports = self._set([struct.pack(">H", port) for port in sorted(set(rule.ports))])
         for kind in _kinds(rule.packets):
             yield [*nft.crosses_cable(comes=comes), *transport, *nft.port_in(*ports, source=comes), *kind]
 
     def messages(self) -> list[NetlinkMessage]:
-        """Return the batch: away with the old table, and the new one if it has any rule."""
+        """Return the batch that deletes the old table and, if there are any rules, creates the new one."""
         away = [nft.new_table(self.family, self.name), nft.delete_table(self.family, self.name)]
         if not self._rules:
             return away
@@ -346,7 +379,7 @@ class _Table:
         return [*away, made, *self._chains, *self._sets, *self._rules]
 
     def _set(self, elements: Sequence[bytes]) -> tuple[str, int]:
-        """Return name and number of the set of these elements, made once."""
+        """Return the name and batch id of the set that has these elements, creating it on first use."""
         key = tuple(elements)
         if key not in self._known:
             place = len(self._known) + 1

@@ -1,4 +1,4 @@
-"""The TCP connections of a network namespace: listed, and broken. Source: sock_diag(7), linux/inet_diag.h."""
+"""Lists and resets the TCP connections of a network namespace. Sources: sock_diag(7), linux/inet_diag.h."""
 
 from __future__ import annotations
 
@@ -26,7 +26,11 @@ _MAPPED: Final = b"\0" * 10 + b"\xff\xff"
 
 @dataclass(frozen=True, slots=True)
 class TcpConnection:
-    """An established connection as one end has it. handle: the kernel's name for the socket."""
+    """One end of an established TCP connection.
+
+    Attributes:
+        handle: The kernel's identifier for the socket (struct inet_diag_sockid).
+    """
 
     address: str
     port: int
@@ -41,7 +45,7 @@ class TcpConnection:
 
 
 def established() -> list[TcpConnection]:
-    """Return the established TCP connections of this network namespace. O(sockets)."""
+    """Return the established TCP connections of this network namespace. The cost is linear in the socket count."""
     connections: list[TcpConnection] = []
     with Netlink(_NETLINK_SOCK_DIAG) as netlink:
         for family in (socket.AF_INET, socket.AF_INET6):
@@ -52,7 +56,7 @@ def established() -> list[TcpConnection]:
 
 
 def destroy(connection: TcpConnection) -> bool:
-    """Break a connection of this network namespace with an RST; False when it had just ended by itself."""
+    """Abort a connection in this network namespace, which sends an RST. Return False if it had already closed."""
     body = _REQUEST.pack(connection.family, socket.IPPROTO_TCP, 0, _ESTABLISHED) + connection.handle
     try:
         with Netlink(_NETLINK_SOCK_DIAG) as netlink:
@@ -92,7 +96,7 @@ def _listed(netlink: Netlink, family: int) -> list[TcpConnection]:
 
 
 def _address(raw: bytes, family: int) -> str:
-    """Return an address as text; one of IPv4 on a socket of IPv6 as what it is."""
+    """Format an address. An IPv4-mapped IPv6 address is returned in plain IPv4 form."""
     if family == socket.AF_INET:
         return str(ipaddress.IPv4Address(raw[:4]))
     if raw.startswith(_MAPPED):
