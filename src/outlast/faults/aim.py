@@ -1,6 +1,7 @@
-"""Whether a fault can be aimed at a target, decided without asking any host.
+"""Validates a fault's target and parameters against a cluster, without contacting any host.
 
-Drills, ``outlast inject``, the live page and the API all ask here. ``targets.py`` finds the hosts when the time comes.
+Drills, ``outlast inject``, the live page and the API all use this module. ``targets.py`` resolves a target to
+actual hosts at injection time.
 """
 
 from __future__ import annotations
@@ -34,10 +35,13 @@ _EXAMPLES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Candidates:
-    """The hosts that one target may turn out to be.
+    """The hosts that one target could resolve to.
 
-    count: how many of the hosts it means. kinds: what the fault must apply to, whichever hosts are drawn. An item with
-    several kinds is a named node, whose role may have changed by then: one of the kinds is enough.
+    Attributes:
+        count: How many of ``hosts`` the target selects.
+        kinds: The kinds of host that the target can include. The fault must apply to every item, because any
+            of them may be selected. An item that combines several kinds stands for a named host, whose role
+            may change before the injection, so the fault need apply to only one of that item's kinds.
     """
 
     target: str
@@ -49,18 +53,18 @@ class Candidates:
 def check_injection(
     kind: Fault, on: str, params: Mapping[str, JSON], cluster: Cluster, *, primary: str | None = None
 ) -> list[Candidates]:
-    """Refuse a fault that can never be injected as asked, and return what each target may be.
+    """Reject an injection that can never work as requested, and return the candidates for each target.
 
     Args:
         kind: The fault, adapted to the cluster.
-        on: A target, or several with commas between them.
-        params: Its parameters, with their defaults.
-        cluster: Running or not started yet.
-        primary: The node that will be the primary at that time, if that is known.
+        on: One target, or several separated by commas.
+        params: The fault's parameters, with defaults filled in.
+        cluster: The cluster, which need not have been started.
+        primary: The node that will be the primary at injection time, if that is known.
 
     Raises:
-        UnavailableError: The cluster or this machine cannot have the fault at all.
-        UnsuitableError: The target or a parameter does not fit; its key is ``on`` or ``params``.
+        UnavailableError: The cluster or this machine does not support the fault at all.
+        UnsuitableError: The target or a parameter is unsuitable. The error's key is ``on`` or ``params``.
     """
     if (reason := kind.unavailable_reason(cluster)) is not None:
         raise UnavailableError(f"cannot inject the fault {kind.name}: {reason}")
@@ -72,7 +76,7 @@ def check_injection(
             key="on",
             hint="add nodes, or target fewer hosts",
         )
-    if on != params.get("to"):  # a switchover may be written as aimed at its new primary
+    if on != params.get("to"):  # a switchover may name its new primary as the target
         _check_scope(kind, found, cluster)
     if primary is not None and params.get("to") == primary:
         raise UnsuitableError(
@@ -111,7 +115,7 @@ def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> 
 
 
 def _selections(found: Sequence[Candidates]) -> Iterator[tuple[str, ...]]:
-    """Yield some of the sets of hosts that the targets may resolve to; each candidate is in at least one."""
+    """Yield a sample of the host sets that the targets could resolve to. Each candidate is in at least one."""
     for turn in range(max(len(candidates.hosts) for candidates in found)):
         chosen: list[str] = []
         for candidates in found:
@@ -158,9 +162,10 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
 
 
 def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
-    """Return what a symbolic target may be (no hosts: nothing), and what a cluster needs in order to have it.
+    """Return a symbolic target's candidates, and a description of what a cluster needs in order to have it.
 
-    What it needs is "" for a target that only some systems offer.
+    If this cluster cannot have the target, the candidates have no hosts or a count of 0. The description is
+    "" for a target that only some systems provide.
     """
     spec = cluster.spec
     nodes = tuple(node.name for node in spec.nodes)
@@ -182,7 +187,7 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
             )
             return Candidates(target, nodes, count, roles), "at least three nodes: use --set nodes=3"
         case "dcs-leader" if not dcs and isinstance(cluster, HasConsensus) and not is_external(spec):
-            return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"  # the nodes are the store
+            return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"  # the nodes are their own DCS
         case "dcs-leader" | "dcs-member" | "dcs-majority" | "dcs-all":
             count = {"dcs-majority": len(dcs) // 2 + 1, "dcs-all": len(dcs)}.get(target, 1)
             return Candidates(target, dcs, count, (Scope.DCS,)), ""
@@ -199,7 +204,7 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
 
 
 def _needs(target: str) -> str:
-    """Return what a cluster needs in order to have a target, as the first system that offers it puts that."""
+    """Return what a cluster needs in order to have a target, as described by the first system that provides it."""
     offers = (kind.target_needs.get(target) for kind in SYSTEMS.values())
     return next(filter(None, offers), "a different system")
 

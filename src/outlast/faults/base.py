@@ -1,10 +1,15 @@
-"""What a fault is.
+"""The ``Fault`` base class, and the types that describe an injection and its outcome.
 
-A fault is one mechanism, in stages: ``prepare`` looks and decides, and returns an Injection, plain data; ``act`` does
-it; ``effective`` looks at the world and says whether it took effect; ``ended`` is probed for as long as it should hold;
-``heal`` undoes it. Between the first two the injection is
-written down (``journal.py``), so that a tool that is cancelled or killed in the middle of ``act`` leaves nothing that
-another process can't heal.
+A fault goes through these stages:
+
+- ``prepare`` inspects the cluster and returns a plan, an ``Injection``, which is plain data.
+- ``act`` injects the fault.
+- ``effective`` probes the target to verify that the fault took effect.
+- ``ended`` is polled for as long as the fault should be active.
+- ``heal`` undoes the fault.
+
+The injection is written to the journal (``journal.py``) between ``prepare`` and ``act``. If Outlast is
+cancelled or killed in the middle of ``act``, another process can therefore still heal the fault.
 """
 
 from __future__ import annotations
@@ -28,7 +33,12 @@ from outlast.units import as_number, as_switch, parse_duration_s, parse_size_byt
 
 @dataclass(frozen=True, slots=True)
 class Param:
-    """A parameter of a fault. unit: ``s``, ``ms``, ``%``, ``bytes``, or "" for a word or a number."""
+    """A parameter of a fault.
+
+    Attributes:
+        unit: A unit such as ``s``, ``ms``, ``%`` or ``bytes``, or "" for a string, a flag or a plain number.
+        about: A short description for the user.
+    """
 
     name: str
     default: JSON
@@ -36,9 +46,9 @@ class Param:
     about: str
 
     def parse(self, value: JSON) -> JSON:
-        """Return a value such as ``"1m30s"``, ``"10%"`` or ``"yes"`` in this parameter's type and unit.
+        """Convert a string such as ``"1m30s"``, ``"10%"`` or ``"yes"`` to this parameter's type and unit.
 
-        Any other value is returned unchanged, for the fault's ``check_params`` to judge.
+        Any other value is returned unchanged, for the fault's ``check_params`` to validate.
         """
         if not isinstance(value, str) or not isinstance(self.default, int | float):
             return value
@@ -69,9 +79,12 @@ class Injection(Documented):
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """Whether a fault took effect (``bit``; None if unknown), with the evidence.
+    """The result of verifying a fault.
 
-    ``measured`` is added to the injection's details, for ``Fault.ended`` to compare with.
+    Attributes:
+        bit: Whether the fault took effect, or None if that is unknown.
+        words: The evidence, as text for the user.
+        measured: Values to add to the injection's details, for ``Fault.ended`` to compare with.
     """
 
     bit: bool | None
@@ -91,37 +104,38 @@ class End:
 class Mechanism(StrEnum):
     """The mechanism that a fault uses. If it does not work on a machine, none of its faults do."""
 
-    SIGNAL = "signal"  # to processes on a host
-    AGENT = "agent"  # a program on the target's own host that goes on until it is ended
-    POWER = "power"  # of hosts: the end of their init
-    CABLE = "cable"  # plugged in or pulled at the bridge
+    SIGNAL = "signal"  # signals sent to processes on a host
+    AGENT = "agent"  # a helper program that runs on the target host until it is stopped
+    POWER = "power"  # powering a host off, by killing its init
+    CABLE = "cable"  # disconnecting a host's network link
     DISK = "disk"  # a file system on a loop device
-    CGROUP = "cgroup"  # limits that the kernel puts on memory or on a device
-    CLOCK = "clock"  # the wall clock of a host's own
-    FILTER = "filter"  # nftables at the bridge and its ports
-    QUEUE = "queue"  # packets handed to a process of the lab that holds or damages them
-    BANDWIDTH = "bandwidth"  # htb classes on the bridge's ports
-    SOCKET = "socket"  # connections that the kernel is told to destroy
-    SQL = "sql"  # statements to a server
-    FILE = "file"  # pages written behind a server's back
-    CERTIFICATE = "certificate"  # replaced while a server runs
-    UPGRADE = "upgrade"  # other programs take over a cluster's data
-    MANAGER = "manager"  # what an operator asks of the cluster's manager
+    CGROUP = "cgroup"  # kernel limits on memory or disk I/O
+    CLOCK = "clock"  # a host's own wall clock
+    FILTER = "filter"  # nftables rules that drop or duplicate packets
+    QUEUE = "queue"  # packets diverted to a lab process that delays or corrupts them
+    BANDWIDTH = "bandwidth"  # HTB traffic classes
+    SOCKET = "socket"  # TCP connections destroyed through the kernel
+    SQL = "sql"  # SQL statements sent to a server
+    FILE = "file"  # pages written directly to a server's files, bypassing the server
+    CERTIFICATE = "certificate"  # a certificate replaced while a server is running
+    UPGRADE = "upgrade"  # different server binaries that take over a cluster's data
+    MANAGER = "manager"  # an operator's request to the cluster manager
 
 
 class Fault(MayBeUnavailable[Cluster], ABC):
     """A fault. ``prepare`` plans an injection, Outlast records it, and then ``act`` performs it.
 
     Attributes:
-        name: The name of its mechanism, such as ``process_kill``.
+        name: The fault's name, such as ``process_kill``.
         about: A one-sentence description.
-        on: Its usual target.
-        lasts: True if it continues until it is healed, like a pause; False for a kill. Both kinds are healed.
+        on: The default target.
+        lasts: True if the fault continues until it is healed, like a pause. False for a one-off event, like a
+            kill. Both kinds are healed.
         probe_s: The minimum time between two calls of ``ended``.
-        scope: The kinds of host that it applies to. Other targets are refused before a lab starts.
+        scope: The kinds of host that the fault applies to. Other targets are rejected before a lab starts.
         heal_powers_on: False if healing never powers a target on, and so need not wait for other faults.
-        keeps_power_off: Whether its targets stay off until it is healed, which allows fast-forwarding.
-        needs_servers: Whether ``chaos`` and ``search`` use it only on systems with ``HasServers``.
+        keeps_power_off: Whether the targets stay off until the fault is healed, which allows fast-forwarding.
+        needs_servers: Whether ``chaos`` and ``search`` use the fault only on systems with ``HasServers``.
     """
 
     name: str
@@ -137,15 +151,21 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     needs_servers: bool = False
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why it can't be injected here, None when it can. The cluster may not be started yet."""
+        """Return the reason why the fault cannot be injected into this cluster, or None if it can.
+
+        The cluster may not have been started yet.
+        """
         return None
 
     def scope_in(self, cluster: Cluster) -> Scope:
-        """Return the kinds of host that it applies to in this cluster."""
+        """Return the kinds of host that the fault applies to in this cluster."""
         return self.scope
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Raise ConfigError for values that are wrong on any cluster. By default, checks only flags and numbers."""
+        """Raise ConfigError for values that are invalid on any cluster.
+
+        By default, this checks only that flags are booleans and that numeric parameters are numbers.
+        """
         for param in self.params:
             if isinstance(param.default, bool):
                 flag(params, param.name)
@@ -153,7 +173,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
                 raise ConfigError(f"{param.name} must be a number, got {params[param.name]!r}")
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Raise ConfigError when the parameters do not fit these hosts. The cluster may not be started yet."""
+        """Raise ConfigError if the parameters do not suit these hosts. The cluster may not be started yet."""
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Do any slow preparation before the workload starts, without disturbing the cluster.
@@ -167,7 +187,8 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     ) -> Injection:
         """Plan the injection without changing anything: choose its processes, names and files.
 
-        Its details must suffice to verify and heal it. Raises ConfigError for bad parameters, or HostError.
+        The injection's details must be enough to verify and heal the fault. Raises ConfigError for bad
+        parameters, or HostError.
         """
 
     @abstractmethod
@@ -179,11 +200,12 @@ class Fault(MayBeUnavailable[Cluster], ABC):
         """Return whether the fault took effect. Probe the target; never rely on what ``act`` did."""
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Return how the fault has ended on the injection's one target, or None while it holds.
+        """Return how the fault has ended on the injection's single target, or None while it is still active.
 
-        It is called for each target in turn, about once a second, so it must be cheap and must not disturb the cluster.
-        Override it where ``effective`` is neither, or where the cluster may end the fault by itself. Raises HostError
-        when it cannot tell.
+        This is called for each target in turn, about once a second, so it must be cheap and must not disturb
+        the cluster. The default calls ``effective``. Override it if ``effective`` is too expensive or
+        intrusive for that, or if the cluster can end the fault by itself. Raises HostError if the state
+        cannot be determined.
         """
         if not self.lasts:
             return End(Ending.COMPLETED, "")
@@ -196,7 +218,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
 
 
 def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:
-    """Return the fault's parameters, the given ones over the defaults. Raises ConfigError for a bad one."""
+    """Parse the given parameters, fill in the defaults, and validate the result. Raises ConfigError."""
     known = {param.name: param.default for param in fault.params}
     for name in given:
         if name not in known:
@@ -212,7 +234,7 @@ def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:
 
 
 def number(params: Mapping[str, JSON], name: str, least: float = 0.0) -> float:
-    """Return a parameter that is a number. Raises ConfigError for anything else, and below least."""
+    """Return a numeric parameter. Raises ConfigError unless it is a finite number of at least ``least``."""
     value = params[name]
     if isinstance(value, bool) or not isinstance(value, int | float) or not least <= value < float("inf"):
         raise ConfigError(f"{name} must be a number of at least {least:g}, got {value!r}")
@@ -220,19 +242,19 @@ def number(params: Mapping[str, JSON], name: str, least: float = 0.0) -> float:
 
 
 def flag(params: Mapping[str, JSON], name: str) -> bool:
-    """Return a parameter that is true or false. Raises ConfigError for anything else."""
+    """Return a boolean parameter. Raises ConfigError for any other type."""
     if not isinstance(value := params[name], bool):
         raise ConfigError(f"{name} must be true or false, got {value!r}")
     return value
 
 
 def of_target(injection: Injection, key: str, target: str) -> JSON:
-    """Return what the details hold under key for one target, None when there is nothing."""
+    """Return ``injection.details[key][target]``, or None if it is missing."""
     by_target = injection.details.get(key)
     return by_target.get(target) if isinstance(by_target, Mapping) else None
 
 
 def pids_of(injection: Injection, key: str, target: str) -> list[int]:
-    """Return the pids that the details hold under key for one target."""
+    """Return the pids in ``injection.details[key][target]``, or [] if there are none."""
     pids = of_target(injection, key, target)
     return [int(str(pid)) for pid in pids] if isinstance(pids, list) else []

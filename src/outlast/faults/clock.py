@@ -1,8 +1,8 @@
-"""A wall clock that jumps, or drifts, on a node whose programs follow one of their own (``--set clocks=on``).
+"""Faults that make a node's wall clock jump or drift. They require per-node clocks (``--set clocks=on``).
 
-Programs that ask the C library for the time follow it; a Go program does not, because it asks the kernel. It is the
-wall clock alone: monotonic time goes on evenly, as when an administrator or NTP sets a clock. A clock that was set
-back by healing has jumped once more; that is part of the experiment.
+Programs that get the time from the C library see the change. Go programs do not, because they bypass it. Only
+the wall clock changes: monotonic time is unaffected, as when an administrator or NTP sets a clock. Healing
+resets the clock, which causes another jump. That jump is part of the experiment.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ NO_CLOCKS: Final = (
 )
 FAR_S: Final = 1e9
 LEAST_S: Final = 0.2
-"""A jump that a question over a socket shows without doubt."""
+"""The smallest jump that can be detected reliably by querying a server over a socket."""
 
 LOOK_S: Final = 1.0
-"""How long a drift is looked at."""
+"""The interval over which a drift is measured."""
 
 
 def the_clock(cluster: Cluster, host: str) -> Clock:
-    """Return the clock of a host. Raises UnavailableError when it follows the machine's."""
+    """Return a host's own clock. Raises UnavailableError if the host uses the machine's clock."""
     clock = cluster.lab.hosts[host].clock
     if clock is None:
         raise UnavailableError(
@@ -45,20 +45,20 @@ def the_clock(cluster: Cluster, host: str) -> Clock:
 
 
 async def ahead_s(cluster: Cluster, node: str) -> float:
-    """Return how far a node's server says the time is ahead of the machine's. Raises HostError."""
+    """Return how far the time reported by a node's server is ahead of the machine's. Raises HostError."""
     assert isinstance(cluster, TellsTime)
     before = time.time()
     return await cluster.wall_clock_s(node) - (before + time.time()) / 2
 
 
 class WallClock(Fault):
-    """What both have in common: where they apply, what is noted, and how it is undone."""
+    """The base class of the clock faults. It records each target's clock offset, and restores it when healing."""
 
     mechanism = Mechanism.CLOCK
     scope = Scope.NODES
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs clocks to move, and servers to ask for the time."""
+        """Require per-node clocks, and servers that can report their current time."""
         if not cluster.spec.clocks:
             return NO_CLOCKS
         asked = isinstance(cluster, TellsTime)
@@ -66,45 +66,44 @@ class WallClock(Fault):
 
     @abstractmethod
     def checked(self, params: Mapping[str, JSON]) -> float:
-        """Return the parameter. Raises ConfigError when it is no number that makes sense."""
+        """Validate and return the size of the fault. Raises ConfigError if it is out of range."""
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse an amount that would not show."""
         self.checked(params)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note what the clocks are set to."""
+        """Record each target's current clock offset."""
         offsets: dict[str, JSON] = {target: the_clock(cluster, target).offset_s for target in targets}
         return Injection(self.name, targets, params, {"offset_s": offsets})
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The clock must not be back where it was."""
+        """Report a leak if the clock is back at its original offset."""
         (target,) = injection.targets
         is_back = abs(the_clock(cluster, target).offset_s - was_s(injection, target)) < LEAST_S / 100
         return End(Ending.LEAKED, f"the clock of {target} was reset") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Set them to what they were."""
+        """Restore each clock's original offset, and stop any drift."""
         for target in injection.targets:
             the_clock(cluster, target).set(was_s(injection, target))
 
 
 def was_s(injection: Injection, target: str) -> float:
-    """Return what a target's clock was set to before."""
+    """Return the offset that a target's clock had before the injection."""
     return float(str(of_target(injection, "offset_s", target)))
 
 
 class ClockJump(WallClock):
-    """It took effect when the server's own time is off by about as much as it was moved."""
+    """Steps the wall clock. The fault took effect if the server's time moved by about the requested amount."""
 
     name = "clock_jump"
     about = "step a node's wall clock forward or backward"
     params = (Param("by_s", 60.0, "s", "size of the jump; a negative value moves the clock backward"),)
 
     def checked(self, params: Mapping[str, JSON]) -> float:
-        """Any number of seconds that shows."""
+        """Return ``by_s``, which must be large enough to detect."""
         by_s = number(params, "by_s", -FAR_S)
         if not LEAST_S <= abs(by_s) <= FAR_S:
             raise ConfigError(
@@ -113,12 +112,11 @@ class ClockJump(WallClock):
         return by_s
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Move them."""
         for target in injection.targets:
             the_clock(cluster, target).set(was_s(injection, target) + self.checked(injection.params))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask the servers for the time."""
+        """Check that each server's time has moved by the requested amount, to within 50%."""
         by_s, evidence = self.checked(injection.params), []
         for target in injection.targets:
             try:
@@ -132,26 +130,28 @@ class ClockJump(WallClock):
 
 
 class ClockDrift(WallClock):
-    """It took effect when the server's clock gains or loses about as much as it should while we look."""
+    """Makes the wall clock run fast or slow.
+
+    The fault took effect if the server's time drifts at about that rate.
+    """
 
     name = "clock_drift"
     about = "make a node's wall clock run fast or slow"
     params = (Param("pace", 1.5, "", "clock speed relative to real time: 1.5 is 50% fast, 0.9 is 10% slow"),)
 
     def checked(self, params: Mapping[str, JSON]) -> float:
-        """A pace that a short look can tell from an even one."""
+        """Return ``pace``, which must differ from 1 by enough to detect in a short measurement."""
         pace = number(params, "pace")
         if not 0.05 <= abs(pace - 1) <= 100:
             raise ConfigError(f"pace must differ from 1 by at least 0.05 and at most 100, got {pace:g}")
         return pace
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Give them another pace."""
         for target in injection.targets:
             the_clock(cluster, target).set(was_s(injection, target), self.checked(injection.params))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask the servers for the time twice."""
+        """Read each server's time twice, and check that it drifts at the requested rate, to within 50%."""
         wanted, evidence = self.checked(injection.params) - 1, []
         try:
             began = time.monotonic()

@@ -1,6 +1,7 @@
-"""Fast-forward: skip the time that a manager takes to detect a host which is proved to be powered off.
+"""Fast-forward: skips the time that a cluster manager takes to detect a host that is verifiably powered off.
 
-Drills, ``outlast inject`` and the API all ask here. ``checkers/fast_forward.py`` says what it means for a verdict.
+Drills, ``outlast inject`` and the API all use this module. ``checkers/fast_forward.py`` explains the effect
+on a verdict.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from outlast.systems.detection import SkipsDetection
 from outlast.systems.registry import is_external, system
 
 STORE_TIMEOUT_S: Final = 5.0
-"""Long enough for a store to elect a new leader, if its old one lost power together with the node."""
+"""Long enough for the DCS to elect a new leader, in case its old leader lost power together with the node."""
 RETRY_S: Final = 0.1
 _NODE_TARGETS: Final = ("primary", "one-standby", "sync-standby", "minority", "majority", "all")
 
 
 def unsupported_reason(spec: ClusterSpec) -> str | None:
-    """Return why no fault on such a cluster can be fast-forwarded, or None."""
+    """Return the reason why this kind of cluster does not support fast-forward, or None if it does."""
     if is_external(spec):
         return "fast-forward is not supported on an attached cluster: Outlast cannot verify that a host is powered off"
     if not issubclass(system(spec.system).cluster_type, SkipsDetection):
@@ -37,7 +38,7 @@ def unsupported_reason(spec: ClusterSpec) -> str | None:
 
 
 def unavailable_reason(spec: ClusterSpec, faults: Iterable[tuple[Fault, str]]) -> str | None:
-    """Return why none of these faults, each with its target, can be fast-forwarded; None if one can."""
+    """Return the reason why none of these (fault, target) pairs can be fast-forwarded, or None if one can."""
     if reason := unsupported_reason(spec):
         return reason
     if any(kind.keeps_power_off and _has_node(on, spec) for kind, on in faults):
@@ -55,9 +56,9 @@ def _has_node(on: str, spec: ClusterSpec) -> bool:
 
 
 async def skip_detection(cluster: Cluster, kind: Fault, targets: Iterable[str]) -> list[DetectionSkip]:
-    """Fast-forward a fault whose effect has been proved, and return the outcome for each database node.
+    """Fast-forward a fault whose effect has been verified, and return the outcome for each database node.
 
-    Does nothing for a fault that leaves its hosts alive, nor for hosts other than database nodes.
+    Does nothing for a fault that leaves its hosts running, or for hosts that are not database nodes.
     """
     if not kind.keeps_power_off or not isinstance(cluster, SkipsDetection):
         return []

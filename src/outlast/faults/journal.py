@@ -1,7 +1,8 @@
-"""Which injections are open in a lab, written into its folder before they are made.
+"""A write-ahead journal of a lab's open (not yet healed) injections, kept in the lab's directory.
 
-So another process can heal what a tool that was killed, or ``outlast inject``, has left. One file an injection,
-replaced as a whole. The lab's folder goes with the lab, and with it all that could need healing.
+Each injection is recorded before it is performed. Another process can therefore heal the faults that a killed
+Outlast process, or ``outlast inject``, left active. Each injection has its own file, which is written
+atomically. The journal is deleted with the lab, at which point nothing remains to be healed.
 """
 
 from __future__ import annotations
@@ -30,15 +31,16 @@ from outlast.systems.safety import adapted
 
 FOLDER: Final = "injections"
 SERVER_TIMEOUT_S: Final = 60.0
-"""How long a healing waits for the server that it needs."""
+"""How long healing waits for a server that it needs to come back."""
 RETRY_S: Final = 0.5
 
 
 class TargetError(HostError):
-    """The server that a fault acts through refused a request or did not answer. That is not an error of Outlast's.
+    """The server that a fault acts through refused a request or did not respond. This is not a bug in Outlast.
 
     Attributes:
-        is_away: The server is down, starting, shutting down or silent, so the request may succeed later.
+        is_away: Whether the server is down, starting, shutting down or unresponsive, so that the request may
+            succeed later.
     """
 
     exit_code = FaultError.exit_code
@@ -46,27 +48,27 @@ class TargetError(HostError):
 
 
 class NotHealedError(HostError):
-    """A fault could not be healed. Its entry stays."""
+    """A fault could not be healed. Its journal entry is kept."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One open injection and the file that says so."""
+    """An open injection and its journal file."""
 
     path: Path
     injection: Injection
 
     def write(self) -> None:
-        """Write it down, all or nothing."""
+        """Write the journal file atomically."""
         write_atomic(self.path, json.dumps(self.injection.to_document()))
 
     def remove(self) -> None:
-        """Forget it: it is healed."""
+        """Delete the journal file. Call this once the injection is healed."""
         self.path.unlink(missing_ok=True)
 
 
 def note(lab: Lab, injection: Injection) -> Entry:
-    """Write an injection into the lab's folder. Names sort in the order of time."""
+    """Add an injection to the lab's journal. The file names sort chronologically."""
     folder = lab.folder / FOLDER
     folder.mkdir(exist_ok=True, mode=0o700)
     entry = Entry(folder / f"{now_ns():020d}-{injection.fault}.json", injection)
@@ -75,7 +77,7 @@ def note(lab: Lab, injection: Injection) -> Entry:
 
 
 def entries(lab: Lab) -> tuple[Entry, ...]:
-    """Return all open injections of a lab, the newest first. Raises HostError for one that can't be read."""
+    """Return a lab's open injections, newest first. Raises HostError if an entry cannot be read."""
     entries_read = []
     for path in sorted((lab.folder / FOLDER).glob("*.json"), reverse=True):
         try:
@@ -93,10 +95,14 @@ async def inject(
     rng: random.Random,
     begins: Callable[[Entry], None] = lambda _entry: None,
 ) -> Entry:
-    """Inject a fault, written down before it is made. begins: called just before the fault acts.
+    """Prepare a fault, record it in the journal, and inject it.
 
-    One that fails half-way, or is cancelled, is healed at once. Its entry stays when that fails too, which
-    NotHealedError says, or is cancelled as well. Otherwise raises what the fault raises.
+    If the injection fails or is cancelled part-way, it is healed immediately and the original error is
+    raised. If that healing fails, NotHealedError is raised instead. The journal entry is kept if the healing
+    fails or is itself cancelled.
+
+    Args:
+        begins: Called with the journal entry just before the fault's ``act``.
     """
     kind = adapted(kind, cluster)
     entry = note(cluster.lab, await kind.prepare(cluster, targets, params, rng))
@@ -119,10 +125,10 @@ async def inject(
 
 
 async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
-    """Heal an injection on those of its targets that there still are: a node may have been removed since.
+    """Heal an injection on those targets that still exist. A node may have been removed since the injection.
 
-    A server that ``heal: never`` keeps down cannot be sent SQL. Its part becomes a new entry, for after the run.
-    Raises what the fault raises.
+    A server that ``heal: never`` keeps down cannot be sent SQL. Its part of the injection becomes a new
+    journal entry, to be healed after the run. Other errors from the fault are propagated.
     """
     left = tuple(target for target in injection.targets if target in cluster.lab.hosts)
     stopped = restrictions_in(cluster.lab.folder).stopped if kind.mechanism is Mechanism.SQL else []
@@ -146,14 +152,20 @@ async def _undo(kind: Fault, cluster: Cluster, injection: Injection) -> None:
 
 
 def is_server_away(error: Exception) -> bool:
-    """Whether a healing failed only because its server is down, starting, shutting down or not answering."""
+    """Return whether healing failed only because the server is down, starting, shutting down or unresponsive."""
     return isinstance(error, TargetError) and error.is_away
 
 
 async def heal_all(cluster: Cluster, spared: Collection[Path] = ()) -> tuple[list[Injection], list[str]]:
-    """Heal every open injection of a lab, the newest first; one that needs a server waits until that is back.
+    """Heal all of a lab's open injections, newest first.
 
-    Returns what was healed and, in words, what could not be; those entries stay. spared: entries to leave open.
+    An injection whose server is unavailable is retried for up to ``SERVER_TIMEOUT_S``.
+
+    Args:
+        spared: The paths of journal entries to leave open.
+
+    Returns:
+        The healed injections, and a message for each one that could not be healed. Those stay in the journal.
     """
     healed: list[Injection] = []
     failed: list[str] = []
@@ -164,7 +176,7 @@ async def heal_all(cluster: Cluster, spared: Collection[Path] = ()) -> tuple[lis
         try:
             await heal(fault(entry.injection.fault), cluster, entry.injection)
         except (OutlastError, OSError, TimeoutError) as error:
-            # Healing another fault may bring the server back.
+            # Retry this one last, because healing another fault may bring the server back.
             if is_server_away(error) and now_ns() < deadlines.setdefault(
                 entry.path, scaled_deadline_ns(SERVER_TIMEOUT_S)
             ):

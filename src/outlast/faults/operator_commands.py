@@ -1,4 +1,4 @@
-"""What an operator does on purpose, timed and judged like a fault: switchover, failover, restart."""
+"""Planned operator actions, which are timed and judged like faults: switchover, failover and restart."""
 
 from __future__ import annotations
 
@@ -14,22 +14,28 @@ from outlast.systems.base import Cluster, HasPrimary, Restartable, Switchable
 
 
 class Operation(Fault):
-    """A request to the manager. ``act`` raises StalledError when the manager accepted it and did not finish it."""
+    """A request to the cluster manager.
+
+    ``act`` raises StalledError if the manager accepts the request but does not complete it.
+    """
 
     mechanism = Mechanism.MANAGER
     lasts = False
     probe_s = 1.0
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """It is over once its result shows, which for one that hung may be long after ``act``."""
+        """Report completion once the result is visible. If the operation hung, that may be long after ``act``."""
         return End(Ending.COMPLETED, "") if (await self.effective(cluster, injection)).bit else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Nothing is broken."""
+        """Do nothing: an operator action leaves nothing to undo."""
 
 
 class MovePrimary(Operation):
-    """The manager is asked to move the primary; it goes to the manager's choice unless ``to`` names a node."""
+    """Asks the cluster manager to change the primary.
+
+    The manager chooses the new one unless ``to`` names a node.
+    """
 
     params = (Param("to", None, "", "node to promote (by default, the cluster manager chooses)"),)
     scope = Scope.PRIMARY
@@ -39,12 +45,12 @@ class MovePrimary(Operation):
         self.about = about
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a manager that moves the primary on demand."""
+        """Require a cluster manager that can change the primary on request."""
         able = isinstance(cluster, Switchable) and isinstance(cluster, HasPrimary)
         return None if able else f"{cluster.spec.system} does not support manual switchover or failover"
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse a move to a node that can never be the primary, or with no node to move to."""
+        """Reject a ``to`` node that cannot be promoted, and a cluster that has no standby to promote."""
         candidates = [node.name for node in cluster.spec.nodes if node.role != "read-only"]
         if len(candidates) < 2:
             raise ConfigError(
@@ -59,7 +65,7 @@ class MovePrimary(Operation):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note who is primary now. Raises HostError when the target is neither that nor the node to lead."""
+        """Record the current primary. Raises HostError if the target is neither it nor the node named by ``to``."""
         old = await _primary(cluster)
         if old is not None and old not in targets and params.get("to") not in targets:
             raise HostError(
@@ -69,7 +75,7 @@ class MovePrimary(Operation):
         return Injection(self.name, targets, params, {"old": old})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Ask, and wait until another node leads."""
+        """Request the switchover or failover, and wait until another node is the primary."""
         if not isinstance(cluster, Switchable):
             raise HostError(f"{cluster.spec.system} does not support manual switchover or failover")
         to = injection.params.get("to")
@@ -80,13 +86,13 @@ class MovePrimary(Operation):
             raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Another node takes writes."""
+        """Check that there is a primary, and that it is not the old one."""
         old, primary = injection.details.get("old"), await _primary(cluster)
         return Effect(primary not in (None, old), f"the primary was {old} and is now {primary or 'unknown'}")
 
 
 class Restart(Operation):
-    """The manager restarts the servers of its targets in order."""
+    """Asks the cluster manager to restart each target's server cleanly."""
 
     name = "restart"
     about = "restart a node's server cleanly through the cluster manager"
@@ -94,19 +100,19 @@ class Restart(Operation):
     scope = Scope.NODES
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a manager that restarts servers."""
+        """Require a cluster manager that can restart a server on request."""
         able = isinstance(cluster, Restartable)
         return None if able else f"{cluster.spec.system} does not support restarting a server on demand"
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note since when each server runs."""
+        """Record each server's start time."""
         since: dict[str, JSON] = {target: await _started_at(cluster, target) for target in targets}
         return Injection(self.name, targets, params, {"since": since})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Restart one target after another."""
+        """Restart the targets one after another."""
         if not isinstance(cluster, Restartable):
             raise HostError(f"{cluster.spec.system} does not support restarting a server on demand")
         for target in injection.targets:
@@ -116,7 +122,7 @@ class Restart(Operation):
                 raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The servers started later than they had before."""
+        """Check that each server's start time has changed."""
         for target in injection.targets:
             now = await _started_at(cluster, target)
             if now is None or now == of_target(injection, "since", target):
@@ -125,8 +131,8 @@ class Restart(Operation):
 
 
 def _failure(error: ClusterError | TimeoutError) -> StalledError | HostError:
-    """Return the error to raise: an operation that stalled counts against the cluster, and a refusal does not."""
-    if isinstance(error, TimeoutError):  # a command on a host ran and did not end
+    """Return the error to raise. A stalled operation counts against the cluster, but a refused one does not."""
+    if isinstance(error, TimeoutError):  # a command on a host started but did not finish
         return StalledError(str(error) or "the command timed out")
     cause: BaseException | None = error
     while isinstance(cause, ClusterError) and not isinstance(cause, StalledError):

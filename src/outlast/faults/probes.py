@@ -1,4 +1,4 @@
-"""Cheap probes that several faults use to tell whether they still hold."""
+"""Cheap probes that several faults use to check whether they are still active."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from outlast.units import NS_PER_S
 
 
 async def booted_ns(host: Host) -> int | None:
-    """Return when a host was last powered on, in monotonic ns; None when it is off."""
+    """Return the monotonic time, in ns, at which a host was last powered on, or None if it is off."""
     ticks = await booted(host)
     if ticks is None:
         return None
@@ -24,7 +24,11 @@ async def booted_ns(host: Host) -> int | None:
 
 
 async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | None:
-    """Return how a SIGSTOP to these processes has ended: they run again, or were killed. None while it holds."""
+    """Return how a SIGSTOP pause of these processes has ended, or None if they are still stopped.
+
+    The fault has leaked if any of them is running again. The cluster has recovered if all of them were
+    killed.
+    """
     running = await host.processes() if host.is_on else ()
     states = [process.state for process in running if process.pid in pids and process.state not in "ZX"]
     if not states:
@@ -35,5 +39,5 @@ async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | Non
 
 
 def power_ended(host: Host) -> End | None:
-    """Return a leak for a host that should be off and is on."""
+    """Report a leak if a host that should be off is on. Otherwise return None."""
     return End(Ending.LEAKED, f"{host.name} is powered on again") if host.is_on else None

@@ -1,4 +1,4 @@
-"""The faults that plugins offer, by name."""
+"""Looks up the faults that plugins provide, by name."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def faults() -> tuple[Fault, ...]:
 
 
 def fault(name: str) -> Fault:
-    """Return a fault by name. Raises ConfigError with the closest name."""
+    """Return a fault by name. For an unknown name, raise ConfigError with the closest match as a hint."""
     if name not in FAULTS:
         raise ConfigError(f"unknown fault {name}", hint=did_you_mean(name, sorted(FAULTS)))
     return FAULTS[name]

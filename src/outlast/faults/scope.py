@@ -1,4 +1,4 @@
-"""The kinds of host that a fault can be aimed at."""
+"""The kinds of host that a fault can target."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ class Scope(Flag):
 
     PRIMARY = auto()
     STANDBY = auto()
-    MONITOR = auto()  # a PostgreSQL server without the data: pg_auto_failover's monitor, repmgr's witness
+    MONITOR = auto()  # a PostgreSQL server with no user data: pg_auto_failover's monitor, repmgr's witness
     DCS = auto()
-    SERVICE = auto()  # a proxy, an exporter, a name server
+    SERVICE = auto()  # such as a proxy, an exporter or a name server
     CLIENT = auto()
 
     NODES = PRIMARY | STANDBY
@@ -21,7 +21,7 @@ class Scope(Flag):
     HOSTS = MEMBERS | CLIENT
 
     def describe(self) -> str:
-        """Return these kinds in words, for a message."""
+        """Describe these kinds of host for use in a message."""
         names, left = [], self
         for kinds, name in _NAMES.items():
             if kinds in left:

@@ -1,4 +1,4 @@
-"""Symbolic targets: which nodes ``primary``, ``minority`` and the like mean at the moment they are needed."""
+"""Resolves symbolic targets, such as ``primary`` and ``minority``, to actual hosts at injection time."""
 
 from __future__ import annotations
 
@@ -17,10 +17,15 @@ from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
 
 
 async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[str, ...]:
-    """Return the nodes that a target means now; a choice among several is rng's.
+    """Return the hosts that a target currently refers to.
 
-    Raises ConfigError for a name that is neither symbolic nor a host of the lab, ClusterError when there is no
-    such node now (no primary during an election, say). target may be several, with commas between them.
+    Args:
+        target: One target, or several separated by commas.
+        rng: Makes the choice when several hosts qualify.
+
+    Raises:
+        ConfigError: A name is neither a symbolic target nor a host in the lab.
+        ClusterError: No such host exists at the moment. For example, there is no primary during an election.
     """
     hosts: list[str] = []
     for one in split_targets(target):
@@ -31,7 +36,7 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
 async def _resolve_one(
     target: str, cluster: Cluster, rng: random.Random, taken: list[str]
 ) -> tuple[str, ...]:
-    """Return the hosts of one target. taken: hosts that are not drawn again."""
+    """Return the hosts of one target. A target that picks one host at random avoids those in ``taken``."""
     if target.startswith((ZONE, LINK)):
         return _some(zone_hosts(cluster, zones_of(target, cluster.spec.zones)[0]), target)
     if target not in SYMBOLIC_TARGETS:
@@ -81,7 +86,8 @@ async def _resolve_one(
     standbys = [
         node for node in view.nodes if node.role in (Role.STANDBY, Role.READ_ONLY) and node.name not in taken
     ]
-    # One that is down already is no target while others are up; without a leader nobody is healthy.
+    # Prefer healthy standbys, then reachable ones, so that a standby that is already down is the last choice.
+    # The second step matters because no standby counts as healthy while there is no primary.
     up = [node for node in standbys if node.state != "unreachable"]
     standbys = [node for node in standbys if node.healthy] or up or standbys
     if target == "sync-standby":
@@ -90,7 +96,7 @@ async def _resolve_one(
 
 
 def check_link_target(target: str, params: Mapping[str, JSON]) -> None:
-    """Raise ConfigError when the target is a link and a fault with these parameters cannot be aimed at one."""
+    """Raise ConfigError if the target is a link and a fault with these parameters cannot be applied to one."""
     if not target.startswith(LINK):
         return
     if "peers" not in params:
@@ -104,7 +110,10 @@ def check_link_target(target: str, params: Mapping[str, JSON]) -> None:
 
 
 def aimed_params(target: str, params: Mapping[str, JSON], cluster: Cluster) -> Mapping[str, JSON]:
-    """Return a fault's parameters for a target: ``link:a-b`` is zone a with zone b as its peers. Raises ConfigError."""
+    """Return a fault's parameters, adjusted for its target. Raises ConfigError.
+
+    The target ``link:a-b`` means the hosts in zone a, with ``peers`` set to zone b.
+    """
     if not target.startswith(LINK):
         return params
     check_link_target(target, params)

@@ -1,4 +1,4 @@
-"""Lists the targets that a fault accepts on any cluster that has them. ``aim.py`` decides for a particular cluster."""
+"""Lists the targets that a fault accepts in general. ``aim.py`` validates a target for a particular cluster."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ SYMBOLIC: Final[Mapping[str, tuple[Scope, str]]] = {
 
 
 def valid_targets(kind: Fault) -> dict[str, str]:
-    """Return the targets of a fault with their meanings. Capitals stand for a name of the user's choice."""
+    """Return a fault's targets with their meanings. Words in capitals are placeholders for the user's names."""
     targets = {name: meaning for name, (hosts, meaning) in SYMBOLIC.items() if hosts in kind.scope}
     targets["HOST"] = f"the name of {kind.scope.describe()}"
     if Scope.MEMBERS in kind.scope:
