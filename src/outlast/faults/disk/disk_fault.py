@@ -1,4 +1,4 @@
-"""Faults of the disks of nodes: what they all need, and how a disk is mounted again."""
+"""The base class of the disk faults, and helpers that find and remount a node's disks."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ MOUNT_S: Final = 30.0
 
 
 class DiskFault(Fault):
-    """A fault of its targets' disks. Only nodes have disks, and only with ``disks=on``."""
+    """A fault that affects its targets' disks. Only nodes have dedicated disks, and only with ``disks=on``."""
 
     mechanism = Mechanism.DISK
     scope = Scope.NODES
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs disks."""
+        """Require a lab that supports dedicated disks and was started with them."""
         if reason := cluster.lab.lacks(Ability.DISK):
             return reason
         if cluster.spec.disks:
@@ -38,16 +38,17 @@ class DiskFault(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Only nodes have disks."""
+        """Check that each target has a dedicated disk, unless the cluster has sealed hosts. Raises HostError."""
         for target in () if isinstance(cluster, HasSealedHosts) else targets:
             disk_of(cluster, target)
         return Injection(self.name, targets, params)
 
 
 async def mount_again(cluster: Cluster, targets: Sequence[str]) -> None:
-    """Switch off the hosts whose disks are stopped, mount those, and have all targets boot and start.
+    """Remount the targets' stopped disks, then boot the targets and start their services.
 
-    One healing at a time: two faults of one disk may end at the same moment.
+    A host is powered off before its disks are remounted. A lock serializes this, because two faults on the
+    same disk may be healed at the same time.
     """
     async with exclusive_lock(
         cluster.lab.folder / LOCK, MOUNT_S, "another process is still mounting this lab's disks"
@@ -61,7 +62,7 @@ async def mount_again(cluster: Cluster, targets: Sequence[str]) -> None:
 
 
 def disk_of(cluster: Cluster, target: str) -> Disk:
-    """Return a host's disk. Raises HostError for one that has none."""
+    """Return a host's dedicated disk. Raises HostError if it has none."""
     disk = cluster.lab.hosts[target].disk
     if disk is None:
         raise HostError(f"{target} has no dedicated disk")
@@ -69,11 +70,11 @@ def disk_of(cluster: Cluster, target: str) -> Disk:
 
 
 def disks_of(cluster: Cluster, target: str) -> list[Disk]:
-    """Return a host's disk and those that its system adds. Raises HostError for a host without any."""
+    """Return a host's dedicated disk, followed by its extra volumes. Raises HostError if it has no disk."""
     disk = disk_of(cluster, target)
     return [disk, *map(disk.volume, volumes_of(cluster, target).values())]
 
 
 def volumes_of(cluster: Cluster, target: str) -> Mapping[str, str]:
-    """Return a node's further disks by purpose, each as its directory below the lab's."""
+    """Return a node's extra volumes, as a mapping from purpose (such as "wal") to subdirectory of the lab."""
     return system(cluster.spec.system).volumes(cluster.spec, target)

@@ -1,4 +1,4 @@
-"""A disk without room: the server's next WAL segment, and everything else that grows, meets ENOSPC."""
+"""Fills a disk, so that the server gets ENOSPC for its next WAL segment and for any other file that grows."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from outlast.systems.base import Cluster
 
 BALLAST: Final = ".ballast"
 ROOM_BYTES: Final = 32 * 2**20
-"""With room for two WAL segments a disk is no longer full."""
+"""A disk no longer counts as full once it has room for two WAL segments."""
 
 
 class DiskFull(DiskFault):
-    """One file takes all the room. Data and pg_wal share a disk, unless the cluster has ``wal_disks``."""
+    """Fills a disk with one ballast file. Data and pg_wal share a disk unless the cluster has ``wal_disks``."""
 
     name = "disk_full"
     about = "fill a node's data or WAL disk"
@@ -33,23 +33,22 @@ class DiskFull(DiskFault):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs disks, or hosts that have a file system of their own."""
+        """Require dedicated disks, or sealed hosts, which each have their own file system."""
         return None if isinstance(cluster, HasSealedHosts) else super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a negative size and an unknown disk."""
+        """Reject a negative size or an unknown disk."""
         number(params, "left_bytes")
         if params["disk"] not in ("data", "wal"):
             raise ConfigError(f"disk must be data or wal, got {params['disk']!r}")
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Take the room."""
         left = int(number(injection.params, "left_bytes"))
         for target in injection.targets:
             await asyncio.to_thread(_fill, _folder(cluster, injection, target), left)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask the file system."""
+        """Check that the free space is at most 1 MiB more than ``left_bytes``."""
         left = int(number(injection.params, "left_bytes"))
         evidence = []
         for target in injection.targets:
@@ -60,7 +59,7 @@ class DiskFull(DiskFault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The file that takes the room is gone, or the server has made room on a disk that had none."""
+        """Detect that the ballast file is gone, or that the server has freed space on a completely full disk."""
         (target,) = injection.targets
         folder = _folder(cluster, injection, target)
         if (disk := cluster.lab.hosts[target].disk) and disk.is_stopped:
@@ -72,7 +71,11 @@ class DiskFull(DiskFault):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Give the room back, so that a loss of power right after does not take it again; start what gave up."""
+        """Delete the ballast file, and start any services that have stopped.
+
+        The host's main disk is synced, so that a power loss soon afterwards does not bring a ballast file on
+        it back.
+        """
         for target in injection.targets:
             (_folder(cluster, injection, target) / BALLAST).unlink(missing_ok=True)
             if (disk := cluster.lab.hosts[target].disk) and not disk.is_stopped:
@@ -81,7 +84,7 @@ class DiskFull(DiskFault):
 
 
 def _folder(cluster: Cluster, injection: Injection, target: str) -> Path:
-    """Return the top folder of the disk that is to be filled."""
+    """Return the root directory of the disk to fill."""
     if isinstance(cluster, HasSealedHosts):
         return cluster.root_of(target)
     if volume := volumes_of(cluster, target).get(str(injection.params.get("disk"))):
@@ -90,13 +93,17 @@ def _folder(cluster: Cluster, injection: Injection, target: str) -> Path:
 
 
 def free_bytes(folder: Path) -> int:
-    """Return the room left on the file system that holds a folder. Raises OSError."""
+    """Return the free space on the file system that holds a directory. Raises OSError."""
     status = os.statvfs(folder)
     return status.f_bavail * status.f_frsize
 
 
 def _fill(folder: Path, left: int) -> None:
-    """Grow the ballast until only left bytes are free: in halves, for the file system needs some of it itself."""
+    """Grow the ballast file until only ``left`` bytes are free.
+
+    The step is halved whenever it does not fit, because the file system needs some space for its own
+    metadata.
+    """
     with (folder / BALLAST).open("ab") as file:
         step = max(free_bytes(folder) - left, 0)
         while step >= 4096:

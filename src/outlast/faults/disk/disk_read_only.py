@@ -1,6 +1,7 @@
-"""A disk that fails: the file system finds an error and turns read-only, as ext4 does with errors=remount-ro.
+"""Simulates a disk error, after which ext4 makes the file system read-only (errors=remount-ro).
 
-The kernel is asked to report one (/sys/fs/ext4/<device>/trigger_fs_error); what follows is its own.
+The error is triggered through /sys/fs/ext4/<device>/trigger_fs_error. Everything after that is the kernel's
+real error handling.
 """
 
 from __future__ import annotations
@@ -14,18 +15,17 @@ from outlast.systems.base import Cluster
 
 
 class DiskReadOnly(DiskFault):
-    """What is on the disk can be read; nothing can be written, and what was not synced is lost."""
+    """Makes a disk read-only. Its files can still be read, but writes fail and unsynced data is lost."""
 
     name = "disk_read_only"
     about = "make a node's disk read-only, as after an I/O error"
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Report an error."""
         for target in injection.targets:
             await disk_of(cluster, target).fail()
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Try to write, and to read."""
+        """Check that writes fail and that reads still work."""
         for target in injection.targets:
             if not disk_of(cluster, target).is_stopped:
                 return Effect(False, f"{target}: the disk still accepts writes")
@@ -39,7 +39,7 @@ class DiskReadOnly(DiskFault):
         return Effect(True, f"{', '.join(injection.targets)}: the disk is read-only")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The disk must not have been mounted again."""
+        """Report a leak if the disk accepts writes again."""
         (target,) = injection.targets
         return (
             None
@@ -48,7 +48,7 @@ class DiskReadOnly(DiskFault):
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Switch the host off, mount its disk again, switch it on: what an operator does."""
+        """Power the host off, remount its disk and power it on again, as an operator would."""
         await mount_again(cluster, injection.targets)
 
 

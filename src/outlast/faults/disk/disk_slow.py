@@ -1,8 +1,8 @@
-"""A disk that answers late: so many operations, or so many bytes, a second and no more.
+"""Throttles a disk to a maximum number of operations or bytes per second.
 
-The kernel holds the loop device to it, whoever writes, so that a commit waits in fdatasync as it does for a worn or
-shared disk. It bit when such a write, or a read past the page cache, takes on the host itself about as long as the
-pace says.
+The kernel enforces the limit on the loop device for every process, so a commit waits in fdatasync as it would
+on a worn or shared disk. To verify the fault, a probe on the host times a synced write or an uncached read,
+which must take about as long as the limit implies.
 """
 
 from __future__ import annotations
@@ -25,15 +25,21 @@ PROBE_BYTES_MAX: Final = 4 * 1024 * 1024
 LEAST: Final = {"write_iops": 1, "read_iops": 1, "write_bps": PAGE_BYTES, "read_bps": PAGE_BYTES}
 MOST: Final = 2**31
 TIMES: Final = (3, 6)
-"""How often to look, least and most; the first is not counted, for the kernel gives some credit at first."""
+"""The minimum and maximum number of timed operations in a probe.
+
+The first is discarded, because the kernel allows an initial burst.
+"""
 
 LOOK_S: Final = 1.0
 SHOWN_SHARE: Final = 0.5
-"""Of the time that the pace says: a wait begins anywhere within the kernel's slice of time."""
+"""The fraction of the expected latency that a probe must measure for the limit to count as effective.
+
+It is below 1 because an operation can start at any point in the kernel's throttling time slice.
+"""
 
 
 class DiskSlow(DiskFault):
-    """The pace stays with the disk through a loss of power; healing lets it do what it can."""
+    """Throttles a disk. The limits survive a power loss, and healing removes them."""
 
     name = "disk_slow"
     about = "throttle the disk that holds a node's data and WAL"
@@ -46,17 +52,17 @@ class DiskSlow(DiskFault):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs disks, and a kernel that can hold one to a pace."""
+        """Require dedicated disks, and a kernel that can throttle them."""
         return super().unavailable_reason(cluster) or cluster.lab.lacks(Ability.DISK_PACE)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse limits that the kernel does not take, or none at all."""
+        """Reject limits that are out of range, and require at least one limit."""
         checked(params)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Time the disks as they are. Raises HostError for one that is as slow already."""
+        """Measure each disk's baseline latency. Raises HostError if a disk is too slow for the limit to show."""
         pace = checked(params)
         before: dict[str, JSON] = {}
         for target in targets:
@@ -73,12 +79,11 @@ class DiskSlow(DiskFault):
         return Injection(self.name, targets, params, {"before_ms": before, "mechanisms": means})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Hold the disks to the pace."""
         for target in injection.targets:
             await disk_of(cluster, target).set_pace(checked(injection.params))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Write, or read, on the host itself."""
+        """Time writes or reads on each host, and compare the latency with what the limits imply."""
         pace, evidence = checked(injection.params), []
         for target in injection.targets:
             before = of_target(injection, "before_ms", target)
@@ -98,7 +103,7 @@ class DiskSlow(DiskFault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The limit must still be set. Timing the disk again would use up its operations."""
+        """Report a leak if the limits are no longer set. Timing the disk again would use up its I/O allowance."""
         (target,) = injection.targets
         return (
             End(Ending.LEAKED, f"the disk of {target} is no longer throttled")
@@ -107,13 +112,12 @@ class DiskSlow(DiskFault):
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Let the disks do what they can."""
         for target in injection.targets:
             await disk_of(cluster, target).set_pace(None)
 
 
 def checked(params: Mapping[str, JSON]) -> DiskPace:
-    """Return the pace that parameters ask for. Raises ConfigError for one that is none."""
+    """Validate the parameters and return the I/O limits that they specify. Raises ConfigError."""
     limits = {}
     for name, least in LEAST.items():
         value = number(params, name)
@@ -128,18 +132,18 @@ def checked(params: Mapping[str, JSON]) -> DiskPace:
 
 
 def wanted(pace: DiskPace) -> list[str]:
-    """Return which of write and read a pace is about."""
+    """Return which of "write" and "read" have a limit."""
     return [what for what in ("write", "read") if expected_ms(pace, what)]
 
 
 def probe_bytes(pace: DiskPace, what: str) -> int:
-    """Return how much to write or read at a time: a page, or what takes an eighth of a second."""
+    """Return the size of one probe operation: 1/8 s worth of the byte limit, but from one page to 4 MiB."""
     _iops, bps = _limits(pace, what)
     return max(PAGE_BYTES, min(PROBE_BYTES_MAX, bps // 8 // PAGE_BYTES * PAGE_BYTES))
 
 
 def expected_ms(pace: DiskPace, what: str) -> float:
-    """Return how long that takes at least, once it goes on for a while; 0 without a limit."""
+    """Return the minimum duration of one probe operation under sustained load, or 0 if there is no limit."""
     iops, bps = _limits(pace, what)
     return max(1000 / iops if iops else 0.0, 1000 * probe_bytes(pace, what) / bps if bps else 0.0)
 
@@ -150,7 +154,7 @@ def _limits(pace: DiskPace, what: str) -> tuple[int, int]:
 
 
 async def took_ms(cluster: Cluster, target: str, pace: DiskPace, what: str) -> float:
-    """Return how long a write or read takes on a host's disk, in ms, the middle of some. Raises HostError."""
+    """Return the median duration, in ms, of several writes or reads on a host's disk. Raises HostError."""
     arguments = [what, str(probe_bytes(pace, what)), *map(str, TIMES), str(LOOK_S)]
     program = Program(
         "time-disk",

@@ -1,8 +1,9 @@
-"""Power is lost and with it every write that was not fsynced: host and disk end at the same moment.
+"""Simulates a power loss that stops both the host and its disks, and discards every write that was not fsynced.
 
-The disk goes first, so nothing more reaches it, then the cable, then all processes: some milliseconds in all. In these
-a server that acknowledges only what is on stable storage has nothing new to acknowledge, for its fsync fails. What was
-acknowledged sooner is gone when the host boots; with the cable first, a sync under way would still end in time.
+The disks are stopped first, then the network is disconnected, and then all processes are killed. In the short
+time between these steps, a server that acknowledges only durable writes cannot acknowledge anything new,
+because its fsync fails. Writes that a server acknowledged before they were durable are missing when the host
+boots. If the network were disconnected first, a sync in progress would still have time to complete.
 """
 
 from __future__ import annotations
@@ -19,7 +20,10 @@ from outlast.systems.base import Cluster
 
 
 class PowerLoss(DiskFault):
-    """All targets at once. Healing mounts the disks, whose journals are replayed, and boots the hosts."""
+    """Cuts power to all targets at once.
+
+    Healing remounts the disks, replaying their journals, and boots the hosts.
+    """
 
     name = POWER_LOSS
     about = "power off a host and discard all writes that were not fsynced"
@@ -27,7 +31,7 @@ class PowerLoss(DiskFault):
     keeps_power_off = True
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Disks, cables, processes."""
+        """Stop the disks, disconnect the hosts, and kill their processes, in that order."""
         hosts = [cluster.lab.hosts[target] for target in injection.targets]
         disks = [disk for target in injection.targets for disk in disks_of(cluster, target)]
         await asyncio.gather(*(disk.stop() for disk in disks))
@@ -36,7 +40,7 @@ class PowerLoss(DiskFault):
         await asyncio.gather(*(host.power_off() for host in hosts))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The hosts are silent and nothing can be written to their disks."""
+        """Check that the hosts are unreachable and that their disks reject writes."""
         for target in injection.targets:
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
@@ -45,11 +49,11 @@ class PowerLoss(DiskFault):
         return Effect(True, f"{', '.join(injection.targets)}: unreachable, and all disk writes have stopped")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The host must stay off."""
+        """Report a leak if the host is on again."""
         return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Mount, boot, start."""
+        """Remount the disks, boot the hosts and start their services."""
         await mount_again(cluster, injection.targets)
 
 

@@ -1,1 +1,1 @@
-"""Host faults: a host is powered off, restarted, frozen or out of memory."""
+"""Host faults: a host is powered off, restarted or frozen."""

@@ -1,7 +1,8 @@
-"""A stalled machine: nothing on it runs and no packet is answered, then it goes on as if nothing had been.
+"""Freezes a host: nothing on it runs and it answers no packets, until it resumes where it left off.
 
-SIGSTOP alone is not that: the kernel of a stopped process still acknowledges what its peers send. So the host's
-cable is cut first. To itself no time has passed; to its peers it was dead.
+SIGSTOP alone is not enough, because the kernel still acknowledges packets on behalf of a stopped process. The
+host's network link is therefore disconnected first. To its peers the host appears dead, while its own
+processes get no notice of the freeze. Its clocks keep running.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from outlast.hosts.base import Host, ProcessInfo
 from outlast.systems.base import Cluster
 
 ROUNDS_MAX: Final = 20
-"""How often to look for processes that were forked while the others were stopped."""
+"""The maximum number of passes to catch processes that were forked while the others were being stopped."""
 
 
 class HostFrozen(Fault):
-    """Cut the cable, stop everything; let everything go on, plug the cable in."""
+    """Disconnects a host and stops all its processes. Healing resumes them and then reconnects the host."""
 
     name = "host_frozen"
     about = "freeze a host, like a paused virtual machine"
@@ -33,7 +34,7 @@ class HostFrozen(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note what is stopped already, which healing will leave alone."""
+        """Record the processes that are already stopped, so that healing does not resume them."""
         stopped: dict[str, JSON] = {}
         for target in targets:
             host = cluster.lab.hosts[target]
@@ -43,7 +44,7 @@ class HostFrozen(Fault):
         return Injection(self.name, targets, params, {"stopped_before": stopped})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Cut the cables, then stop until nothing runs any more."""
+        """Disconnect each host, then send SIGSTOP repeatedly until no process is left running."""
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             await host.plug(False)
@@ -54,7 +55,7 @@ class HostFrozen(Fault):
                 await host.signal(signal.SIGSTOP, pids=moving)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Everything is stopped, and no packet is answered."""
+        """Check that every process is stopped and that the hosts are unreachable."""
         count = 0
         for target in injection.targets:
             programs = await _programs(cluster.lab.hosts[target])
@@ -70,7 +71,7 @@ class HostFrozen(Fault):
         return Effect(True, f"{plural(count, 'process', 'processes')} suspended; no response on the network")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The host answers, or nothing on it is stopped any more."""
+        """Detect that the host is reachable again, or that its processes were killed or resumed."""
         (target,) = injection.targets
         if how := await answers(cluster, target):
             return End(Ending.LEAKED, f"{target} {how}")
@@ -81,7 +82,7 @@ class HostFrozen(Fault):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Let go on what this fault stopped, then plug the cables in."""
+        """Resume the processes that this fault stopped, reconnect the hosts, and start any missing services."""
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             if host.is_on:
@@ -93,7 +94,7 @@ class HostFrozen(Fault):
 
 
 async def _programs(host: Host) -> list[ProcessInfo]:
-    """Return all that runs on a host but its init."""
+    """Return a host's live processes, except its init."""
     return [process for process in await host.processes() if process.pid != 1 and process.state not in "ZX"]
 
 

@@ -1,4 +1,7 @@
-"""The power of a host goes: its cable first, so that no peer hears the end, then every process at once."""
+"""Powers a host off.
+
+Its link is disconnected before its processes are killed, so no peer sees connections close.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from outlast.systems.base import Cluster
 
 
 class HostPowerOff(Fault):
-    """SIGKILL to the host's init: the kernel ends all of it. Files stay as they are (see power_loss)."""
+    """Kills the host's init, and with it all of the host's processes. Unlike power_loss, it loses no file data."""
 
     name = "host_power_off"
     about = "power off a host without losing writes that were not fsynced"
@@ -25,31 +28,31 @@ class HostPowerOff(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Nothing to decide."""
+        """Return the injection as it is: this fault needs no preparation."""
         return Injection(self.name, targets, params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Switch the hosts off, all at once."""
+        """Power all the targets off at once."""
         await switch_off(cluster, injection.targets)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """A host that is off answers no packet."""
+        """Check that the hosts are unreachable."""
         for target in injection.targets:
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
         return Effect(True, f"{', '.join(injection.targets)}: unreachable")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The host must stay off."""
+        """Report a leak if the host is on again."""
         return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Switch the hosts on and start what belongs on them."""
+        """Power the hosts on and start their services."""
         await power_back(cluster, injection.targets)
 
 
 class Cascading(HostPowerOff):
-    """The same, one host after another."""
+    """Powers the targets off one after another, in random order."""
 
     name = "cascading"
     about = "power off several hosts, one after another"
@@ -57,17 +60,16 @@ class Cascading(HostPowerOff):
     on = "majority"
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a negative gap."""
         number(params, "gap_s")
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose the order."""
+        """Choose a random order for the targets."""
         return Injection(self.name, tuple(rng.sample(targets, len(targets))), params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Switch one off, wait, switch the next off."""
+        """Power the targets off one at a time, waiting ``gap_s`` between them."""
         for place, target in enumerate(injection.targets):
             if place:
                 await asyncio.sleep(number(injection.params, "gap_s"))

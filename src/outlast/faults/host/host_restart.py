@@ -1,4 +1,4 @@
-"""Hosts that lose their power and come back by themselves: one, or all in turn."""
+"""Faults that power-cycle hosts, either all at once or one at a time."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _OFF = Param("off_s", 1.0, "s", "how long each host stays powered off")
 
 
 class HostRestart(Fault):
-    """All targets at once. It bit when their inits are others than before."""
+    """Power-cycles all targets at once. The fault took effect if each host has a new init process."""
 
     name = "host_restart"
     about = "power-cycle a host and start its services again"
@@ -27,19 +27,19 @@ class HostRestart(Fault):
     lasts = False
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """All its parameters are times."""
+        """Check that every parameter is a non-negative number. All of them are durations."""
         for param in self.params:
             number(params, param.name)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note when each host was booted."""
+        """Record each host's boot time."""
         ticks: dict[str, JSON] = {target: await booted(cluster.lab.hosts[target]) for target in targets}
         return Injection(self.name, targets, params, {"booted": ticks})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Off, a pause, on."""
+        """Power the hosts off, wait for ``off_s``, and power them on again."""
         await self._cycle(cluster, injection, injection.targets)
 
     async def _cycle(self, cluster: Cluster, injection: Injection, targets: tuple[str, ...]) -> None:
@@ -48,7 +48,7 @@ class HostRestart(Fault):
         await power_back(cluster, targets)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Compare the hosts' inits with those of before."""
+        """Check that each host is on and that its boot time has changed."""
         for target in injection.targets:
             now = await booted(cluster.lab.hosts[target])
             if now is None or now == of_target(injection, "booted", target):
@@ -56,16 +56,19 @@ class HostRestart(Fault):
         return Effect(True, f"{', '.join(injection.targets)}: rebooted")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """It ended when the power came back; starting the programs is part of the recovery."""
+        """Report that the fault ended when the host booted.
+
+        Starting its services counts as part of the recovery.
+        """
         return End(Ending.COMPLETED, "", await booted_ns(cluster.lab.hosts[injection.targets[0]]))
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """See to it that all hosts are on and all that belongs on them runs."""
+        """Make sure that all the hosts are on and that their services are running."""
         await power_back(cluster, injection.targets)
 
 
 class RollingRestart(HostRestart):
-    """One host at a time, the primary last, the next once the cluster is whole again."""
+    """Power-cycles one host at a time, the primary last, and waits for the cluster to be healthy in between."""
 
     name = "rolling_restart"
     about = "reboot hosts one at a time, the primary last"
@@ -78,7 +81,7 @@ class RollingRestart(HostRestart):
     on = "all"
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Restart one after another. Raises ClusterError when the cluster does not become whole in between."""
+        """Restart the hosts in turn. Raises ClusterError if the cluster does not become healthy in between."""
         primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
         order = sorted(injection.targets, key=lambda target: target == primary)
         for place, target in enumerate(order):

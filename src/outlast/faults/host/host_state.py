@@ -1,4 +1,4 @@
-"""What faults of a whole host look at: does it answer, when was it booted, what runs; and how it gets going again."""
+"""Helpers for host faults: probes for reachability and boot time, and functions that bring a host back."""
 
 from __future__ import annotations
 
@@ -22,9 +22,10 @@ POWER_TIMEOUT_S: Final = 60.0
 
 
 async def answers(cluster: Cluster, host: str) -> str:
-    """Return how a host answers a packet, "" when it is silent."""
+    """Probe a host with a TCP connection attempt. Describe its response, or return "" if there was none."""
     try:
-        # Any port: a host that is on accepts or refuses, one that is off is silent.
+        # Any port will do. A host that is on accepts or refuses the connection, and one that is off does
+        # neither.
         (await cluster.lab.dial(cluster.lab.hosts[host].address, 1, DIAL_TIMEOUT_S)).close()
     except ConnectionRefusedError:
         return "is still reachable"
@@ -34,7 +35,7 @@ async def answers(cluster: Cluster, host: str) -> str:
 
 
 async def booted(host: Host) -> int | None:
-    """Return when a host's init started, in clock ticks of the machine; None when it is off."""
+    """Return when a host's init started, in clock ticks since the machine booted, or None if it is off."""
     if not host.is_on:
         return None
     try:
@@ -47,14 +48,15 @@ async def booted(host: Host) -> int | None:
 
 
 async def switch_off(cluster: Cluster, targets: Sequence[str]) -> None:
-    """Switch hosts off, all at once."""
+    """Power all these hosts off at once."""
     await asyncio.gather(*(cluster.lab.hosts[target].power_off() for target in targets))
 
 
 async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
-    """Undo a loss of power: hosts that are off are switched on, and what belongs on all of them is started.
+    """Undo a power-off: power on the hosts that are off, and start the services on all of them.
 
-    A host that is on gets its cable plugged in: power_off pulls it first, and a tool may have died right after that.
+    A host that is still on is reconnected. ``power_off`` disconnects the link first, and Outlast may have
+    been killed right after that step.
     """
     for target in targets:
         host = cluster.lab.hosts[target]
@@ -62,15 +64,17 @@ async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
             continue
         try:
             await host.plug(True)
-        except HostError:  # it was being switched on, and has no cable yet
+        except HostError:  # its power-on was interrupted before it had a link
             await host.power_off()
     await bring_back(cluster, targets)
 
 
 async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
-    """Switch on those hosts that are off, and start what belongs on them and does not run.
+    """Power on the hosts that are off, and start their services that are not running.
 
-    What starts on a host that boots is its init's work. On any other host it is the operator action ``start``.
+    On a host that boots, starting the services counts as part of the boot. On any other host, it is the
+    operator action ``start``. Hosts that the lab's restrictions keep powered off or stopped are left that
+    way.
     """
     members = {member.name for member in cluster.spec.members()}
     restrictions = operator_log.restrictions_in(cluster.lab.folder)
@@ -80,7 +84,8 @@ async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
         host = cluster.lab.hosts[target]
         boots = not host.is_on
         if boots:
-            # Two faults of a host may be healed at once, and a container that is switched on twice goes off again.
+            # Two faults on one host may be healed at the same time, and powering a container on twice would
+            # stop it again.
             lock = cluster.lab.folder / f"power-{target}.lock"
             async with exclusive_lock(lock, POWER_TIMEOUT_S, f"{target} is still powering on"):
                 if not host.is_on:
@@ -95,11 +100,16 @@ async def end_in_order(
     pids: Mapping[str, Collection[int]],
     timeout_s: float,
 ) -> None:
-    """Have processes that were told to end (SIGTERM), or were about to be, do so before anything is started again.
+    """Complete a shutdown by SIGTERM, which may have been interrupted, before anything is started again.
 
-    told: by host; pids: by host, as noted before: those, and what they end in their turn. One that is still ending
-    would be taken for one that runs, and end a moment later.
-    Raises ClusterError when they do not end in time.
+    Otherwise a process that is still shutting down would be mistaken for a running one, and would exit a
+    moment later. Raises ClusterError if the processes do not exit in time.
+
+    Args:
+        told: For each host, the pids that were or should have been sent SIGTERM. Those that are still alive
+            are sent it now.
+        pids: For each host, the pids to wait for. These are the ones in ``told``, plus those that they stop
+            in turn.
     """
 
     async def alive(host: Host, of: Mapping[str, Collection[int]]) -> list[int]:
