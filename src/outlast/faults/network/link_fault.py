@@ -1,4 +1,4 @@
-"""What the faults share that give the links of a host conditions: which links, and how many packets show a share."""
+"""The base class of faults that impair a host's links, and helpers to select links and judge probe results."""
 
 from __future__ import annotations
 
@@ -32,24 +32,24 @@ LINK_PARAMS: Final = (
 DIRECTIONS: Final = ("both", "in", "out")
 
 _AMOUNT: Final = re.compile(r"-?[0-9]+(\.[0-9]*)?(e-[0-9]+)?")
-_SHOWING: Final = 12  # packets that must be hit, so that a share shows
+_SHOWING: Final = 12  # the number of affected packets that a probe should expect to see
 _COUNT_MIN, _COUNT_MAX = 200, 4000
 _SIGMAS: Final = 5
 
 
 class LinkFault(NetFault):
-    """Conditions on the links of the targets. Subclasses say which, and judge a link."""
+    """Applies conditions to the targets' links. Subclasses define the conditions and how to verify a link."""
 
     packets: Packets = Packets.ALL
 
     @abstractmethod
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the conditions that the parameters ask for. Raises ValueError for what makes no sense."""
+        """Return the conditions that the parameters specify. Raises ValueError if they are invalid."""
 
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> list[Rule]:
-        """Return one rule out of the targets and one into them."""
+        """Return the rules for the targets' outgoing traffic, incoming traffic or both."""
         conditions = self._checked_conditions(params)
         peers = far_ends(cluster, str(params["peers"]))
         return around(
@@ -57,7 +57,7 @@ class LinkFault(NetFault):
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse bad amounts and ports, and amounts that change nothing."""
+        """Reject invalid amounts and ports, and parameters that would have no effect."""
         for param in self.params:
             if param.unit and not _AMOUNT.fullmatch(str(params[param.name])):
                 raise ConfigError(
@@ -77,7 +77,7 @@ class LinkFault(NetFault):
 
 
 def far_ends(cluster: Cluster, peers: str) -> tuple[str, ...]:
-    """Return the hosts that a word or a list of names means. Raises ConfigError for an unknown one."""
+    """Return the hosts that a ``peers`` value refers to. Raises ConfigError for an unknown host or zone."""
     if peers.startswith(ZONE):
         return zone_hosts(cluster, zones_of(peers, cluster.spec.zones)[0])
     hosts = tuple(cluster.lab.hosts)
@@ -101,7 +101,7 @@ def far_ends(cluster: Cluster, peers: str) -> tuple[str, ...]:
 
 
 def ports_of(given: JSON) -> tuple[int, ...]:
-    """Return ports from a number, a list or text with commas; () for none. Raises ConfigError."""
+    """Parse ports from a number, a list or a comma-separated string. Return () if empty. Raises ConfigError."""
     numbers = given if isinstance(given, list) else str(given).split(",") if given not in ("", None) else []
     try:
         ports = tuple(int(str(word)) for word in numbers)
@@ -120,9 +120,9 @@ def around(
     ports: tuple[int, ...],
     packets: Packets = Packets.ALL,
 ) -> list[Rule]:
-    """Return rules for the links between targets and peers; no link is in two of them.
+    """Return the rules for the links between targets and peers. No link is covered by more than one rule.
 
-    Raises ConfigError for an unknown direction, and when there is no such link.
+    Raises ConfigError if the direction is unknown or there are no such links.
     """
     if direction not in DIRECTIONS:
         raise ConfigError(f"unknown direction {direction}", hint=f"choose one of: {', '.join(DIRECTIONS)}")
@@ -130,7 +130,7 @@ def around(
     if direction in ("out", "both"):
         rules.append(Rule(targets, peers, conditions, ports, packets))
     if direction in ("in", "both"):
-        # Of links between two targets, both of which are peers, the rule above has both directions.
+        # If two targets are also peers, the outgoing rule already covers both directions between them.
         senders = peers if direction == "in" else tuple(peer for peer in peers if peer not in targets)
         rules.append(Rule(senders, targets, conditions, ports, packets))
     rules = [rule for rule in rules if links_of([rule])]
@@ -142,12 +142,16 @@ def around(
 
 
 def enough_to_show(percent: float) -> int:
-    """Return how many packets to send so that a share of them is sure to show, within what is bearable."""
+    """Return how many packets to send so that this percentage of them is detectable, within fixed bounds."""
     return min(_COUNT_MAX, max(_COUNT_MIN, math.ceil(_SHOWING * 100 / percent)))
 
 
 def agrees(hits: int, sent: int, percent: float) -> bool | None:
-    """Return whether so many hits are what chance would give; None when the share is too small to be seen."""
+    """Return whether ``hits`` out of ``sent`` packets is statistically consistent with ``percent``.
+
+    The count must be above zero and within about five standard deviations of the binomial mean. If fewer than
+    three hits are expected, any hit gives True, and no hits give None (inconclusive).
+    """
     expected = sent * percent / 100
     if expected < 3:
         return None if hits == 0 else True

@@ -1,7 +1,7 @@
-"""Accepts but never answers: connections are made, and then no data comes from the target.
+"""A black hole: TCP connections still open, but the data on them is dropped.
 
-Handshakes and plain acknowledgements pass, so to its peers the target looks alive to the kernel and dead to
-the program: only a time-out of the program's own finds it.
+By default, only the data that the target sends is dropped. Handshakes and pure ACKs pass, so the target
+appears alive to a peer's kernel but dead to its application. Only an application-level timeout detects that.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _PATIENCE_MS = 300.0
 
 
 class NetBlackhole(LinkFault):
-    """TCP segments with data vanish; with ports, a server of the target can be meant alone."""
+    """Drops TCP segments that carry data. The ``ports`` parameter can restrict this to one server on the target."""
 
     name = "net_blackhole"
     about = "let TCP connections open, but drop all their data"
@@ -34,11 +34,14 @@ class NetBlackhole(LinkFault):
     packets = Packets.DATA
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return a cut, of segments with data."""
+        """Drop every matching packet. ``packets`` restricts the match to data segments."""
         return CUT
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """A connection against the link is made, and the answer, which would come along it, does not."""
+        """Connect from the link's destination to its source.
+
+        The handshake must succeed, but no response may arrive.
+        """
         conversation = await cluster.lab.net.converse(
             link.destination, link.source, patience_ms=_PATIENCE_MS, port=link.port
         )

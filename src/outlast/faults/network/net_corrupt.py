@@ -1,7 +1,7 @@
-"""Corruption: some packets arrive with a bit flipped.
+"""Packet corruption: some packets arrive with one bit flipped.
 
-Checksums are not repaired, so the receiver's kernel sees it and drops the packet, as it does on a real wire
-for all but a few in 65,536.
+Checksums are not updated, so the receiver's kernel detects the error and drops the packet. On a real network
+the same happens to all but a few in 65,536 corrupted packets.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from outlast.systems.base import Cluster
 
 
 class NetCorrupt(LinkFault):
-    """One bit behind the IP header."""
+    """Flips one random bit after the IP header in a percentage of packets."""
 
     name = "net_corrupt"
     about = "flip a bit in a percentage of network packets"
@@ -28,13 +28,13 @@ class NetCorrupt(LinkFault):
     needs = Conditions(corrupt_percent=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the share that is damaged."""
         return Conditions(corrupt_percent=float(str(params["corrupt_percent"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """The receiver's kernel counts wrong checksums, and those datagrams do not arrive.
+        """Check that the receiver counts checksum errors, and that the expected share of datagrams is missing.
 
-        A bit flipped in a datagram's port or length ends it in another way: it is missing, but not counted.
+        The share is computed from the missing datagrams, because a bit flipped in the UDP header can get a
+        datagram dropped without being counted as a checksum error.
         """
         asked = rule.conditions.corrupt_percent
         measured = await cluster.lab.net.probe(

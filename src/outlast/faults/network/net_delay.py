@@ -1,4 +1,4 @@
-"""Latency: every packet arrives later, in its order."""
+"""Latency: every packet is delayed, and packets keep their order."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _BIT_SHARE = 0.9
 
 
 class NetDelay(LinkFault):
-    """A constant delay in each direction asked for: a round trip takes twice as much longer."""
+    """Adds a constant delay in each selected direction.
+
+    With both directions, a round trip gains twice the delay.
+    """
 
     name = "net_delay"
     about = "add network latency"
@@ -26,11 +29,10 @@ class NetDelay(LinkFault):
     needs = Conditions(delay_ms=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the delay."""
         return Conditions(delay_ms=float(str(params["delay_ms"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """The median delay of datagrams is what was asked for, or more, on top of the delay between their zones."""
+        """Check that the median delay exceeds the link's usual delay by at least 90% of the requested amount."""
         usual = usual_conditions(cluster.spec, link)
         asked_ms = rule.conditions.delay_ms
         measured = await cluster.lab.net.probe(

@@ -12,7 +12,7 @@ from outlast.systems.base import Cluster
 
 
 class NetDuplicate(LinkFault):
-    """The copy comes right before the original."""
+    """Duplicates a percentage of packets. Each copy is sent just before its original."""
 
     name = "net_duplicate"
     about = "duplicate a percentage of network packets"
@@ -24,11 +24,10 @@ class NetDuplicate(LinkFault):
     needs = Conditions(duplicate_percent=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the share that is doubled."""
         return Conditions(duplicate_percent=float(str(params["duplicate_percent"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """As many datagrams come twice as chance would have it."""
+        """Check that the number of duplicated datagrams is consistent with the requested percentage."""
         asked = rule.conditions.duplicate_percent
         measured = await cluster.lab.net.probe(
             link.source, link.destination, count=enough_to_show(asked), interval_ms=0.2, port=link.port

@@ -1,7 +1,8 @@
-"""What all faults of the network share: rules in, proof by measuring, rules out.
+"""The base class of rule-based network faults: it applies the rules, verifies them with probes, and removes them.
 
-A fault of the network says which rules it wants and what a measurement of a link must show; the rest is here.
-``prepare`` measures some links before, ``effective`` while the rules are in force, ``restored`` once they are gone.
+A subclass defines its rules and what a probe of one link must show. ``prepare`` measures a baseline on a few
+links, ``effective`` probes links while the rules are active, and ``restored`` repeats the baseline
+measurement after they are removed.
 """
 
 from __future__ import annotations
@@ -25,14 +26,18 @@ LINKS_MAX: Final = 24
 BEFORE_MAX: Final = 4
 _TOGETHER: Final = 8
 _WORDS_MAX: Final = 4
-_SLACK_MS: Final = 10.0  # a busy machine's
+_SLACK_MS: Final = 10.0  # extra latency to tolerate on a busy machine
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 
 class NetFault(Fault):
-    """A fault that is rules on links. needs: conditions whose mechanisms the kernel must have."""
+    """A fault that consists of rules on network links.
+
+    Attributes:
+        needs: Example conditions, used to check that the kernel has the features that this fault needs.
+    """
 
     needs: Conditions = CUT
     scope = Scope.HOSTS
@@ -41,24 +46,28 @@ class NetFault(Fault):
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> list[Rule]:
-        """Return the rules that are this fault. Raises ConfigError when the cluster has no such links."""
+        """Return the rules that implement this fault. Raises ConfigError if the cluster has no matching links."""
 
     @abstractmethod
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """Measure one link of a rule in force. was_ms: its delay before, None when it was not measured."""
+        """Probe one link of an active rule, and return whether the fault took effect on it.
+
+        Args:
+            was_ms: The link's baseline delay, or None if it was not measured.
+        """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Ask the lab, which has tried it on its kernel."""
+        """Ask the lab whether its kernel supports the conditions in ``needs``."""
         return cluster.lab.net.unavailable(self.needs)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse unknown peers, and rules that would match no link."""
+        """Reject unknown peers, and rules that would match no link."""
         self.rules(cluster, targets, params, random.Random(0))
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Decide on the rules, have the lab number them, and measure some of their links."""
+        """Build the rules, get their ids from the lab, and measure the baseline delay of a few links."""
         rules = self.rules(cluster, targets, params, rng)
         plan = await cluster.lab.net.plan(rules)
         links = spread([link for link, _rule in links_of(plan.rules)], BEFORE_MAX)
@@ -71,13 +80,13 @@ class NetFault(Fault):
         return Injection(self.name, targets, params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Put all rules into force at once."""
+        """Apply all the planned rules at once."""
         await cluster.lab.net.apply(planned_rules(injection))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Measure the links that the rules in force are about, up to a limit.
+        """Probe up to ``LINKS_MAX`` links of the active rules.
 
-        Every one of them must show it.
+        The fault took effect if at least one link shows it and no link contradicts it.
         """
         mine = await self.in_force(cluster, injection)
         if not mine:
@@ -97,14 +106,17 @@ class NetFault(Fault):
         return joined(await together(spread(links_of(mine), LINKS_MAX), look))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """It holds while all of its rules are in force. Measuring again would add traffic to the links under test."""
+        """Report a leak if any rule is no longer active.
+
+        Probing again would add traffic to the links under test.
+        """
         gone = len(planned_rules(injection)) - len(await self.in_force(cluster, injection))
         return (
             End(Ending.LEAKED, f"{plural(gone, 'network rule')} of this fault disappeared") if gone else None
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Remove the rules, and make sure that none is left."""
+        """Remove the rules, and verify that none of them is still active."""
         await cluster.lab.net.heal([rule.id for rule in planned_rules(injection)])
         if left := await self.in_force(cluster, injection):
             raise HostError(
@@ -112,7 +124,7 @@ class NetFault(Fault):
             )
 
     async def restored(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Measure after healing the links that were measured before: they must be as they were."""
+        """After healing, check that the links that were measured in ``prepare`` are back near their baseline."""
         before = injection.details.get("before_ms")
         links = [Link.parse(text) for text in before] if isinstance(before, dict) else []
 
@@ -129,13 +141,13 @@ class NetFault(Fault):
         return joined(effects)
 
     async def in_force(self, cluster: Cluster, injection: Injection) -> list[Rule]:
-        """Return those of the injection's rules that the lab has."""
+        """Return the injection's rules that are currently active in the lab."""
         ids = {rule.id for rule in planned_rules(injection)}
         return [rule for rule in await cluster.lab.net.active() if rule.id in ids]
 
 
 def planned_rules(injection: Injection) -> list[Rule]:
-    """Return the rules that an injection is, under the ids that they were given before they came into force."""
+    """Return an injection's rules, with the ids that ``prepare`` obtained for them."""
     documents = injection.details.get("rules")
     if not isinstance(documents, list):
         return []
@@ -143,7 +155,7 @@ def planned_rules(injection: Injection) -> list[Rule]:
 
 
 def links_of(rules: Sequence[Rule]) -> list[tuple[Link, Rule]]:
-    """Return each link of each rule, to be probed at the first of the rule's ports."""
+    """Return every link of every rule, paired with that rule. A link is probed at its rule's first port."""
     return [
         (Link(source, destination, rule.ports[0] if rule.ports else 0), rule)
         for rule in rules
@@ -154,14 +166,14 @@ def links_of(rules: Sequence[Rule]) -> list[tuple[Link, Rule]]:
 
 
 def spread(things: Sequence[T], most: int) -> list[T]:
-    """Return at most so many of the things, evenly from first to last."""
+    """Return up to ``most`` evenly spaced items."""
     if len(things) <= most:
         return list(things)
     return [things[place * len(things) // most] for place in range(most)]
 
 
 async def together(things: Sequence[T], work: Callable[[T], Awaitable[R]]) -> list[R]:
-    """Do work on all things, some at a time; results in their order."""
+    """Call ``work`` on every item with limited concurrency, and return the results in the original order."""
     limit = asyncio.Semaphore(_TOGETHER)
 
     async def limited(thing: T) -> R:
@@ -172,7 +184,10 @@ async def together(things: Sequence[T], work: Callable[[T], Awaitable[R]]) -> li
 
 
 def joined(effects: Sequence[Effect]) -> Effect:
-    """Return one effect for all: False as soon as one is, None when none is known, else True; in the words of a few."""
+    """Combine the effects on several links into one, with the evidence from the first few relevant links.
+
+    The result is False if any effect is False, None if all are unknown, and True otherwise.
+    """
     missed = [effect for effect in effects if effect.bit is False]
     known = [effect for effect in effects if effect.bit]
     shown = missed or known or list(effects)
@@ -183,11 +198,11 @@ def joined(effects: Sequence[Effect]) -> Effect:
 
 
 def was(delay_ms: float | None) -> str:
-    """Say what a delay was before."""
+    """Format a baseline delay as a suffix for evidence, or return "" if there is none."""
     return "" if delay_ms is None else f" (baseline latency {delay_ms:.1f} ms)"
 
 
 async def _delays(cluster: Cluster, links: Sequence[Link]) -> list[float | None]:
-    """Return the delay of each link in ms; None where nothing arrives, or a host is off."""
+    """Return each link's median delay in ms, or None for a link on which nothing arrives or a host is off."""
     probes = await cluster.lab.net.probe_all(links, count=3, interval_ms=0.5, patience_ms=50)
     return [round(probe.delay_ms, 3) if probe is not None and probe.reaches else None for probe in probes]

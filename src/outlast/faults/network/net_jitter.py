@@ -1,4 +1,4 @@
-"""Jitter: a delay that varies, with packets overtaking each other or not."""
+"""Jitter: a variable delay, with or without packet reordering."""
 
 from __future__ import annotations
 
@@ -15,13 +15,17 @@ from outlast.systems.base import Cluster
 _ON = (True, "true", "on", "yes")
 _OFF = (False, "false", "off", "no")
 _COUNT = 100
-_SPAN_JITTERS = 24  # how long to look: the delay turns twelve times
+_SPAN_JITTERS = 24  # the probe's duration in multiples of the jitter, which spans 12 turns of the delay
 _INTERVAL_MS_MIN, _INTERVAL_MS_MAX = 1.0, 30.0
 _SPREAD_SHARE = 0.5
 
 
 class NetJitter(LinkFault):
-    """Uniform over delay ± jitter. In order the delay wanders; with reorder each packet has its own."""
+    """Adds a delay in the range delay ± jitter.
+
+    Without ``reorder``, the delay varies smoothly and packets keep their order. With it, each packet gets an
+    independent, uniformly distributed delay.
+    """
 
     name = "net_jitter"
     about = "add variable network latency (jitter)"
@@ -35,7 +39,6 @@ class NetJitter(LinkFault):
     needs = Conditions(jitter_ms=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the delay and its jitter."""
         return Conditions(
             delay_ms=float(str(params["delay_ms"])),
             jitter_ms=float(str(params["jitter_ms"])),
@@ -43,7 +46,7 @@ class NetJitter(LinkFault):
         )
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """The delays spread over half of the jitter or more, and datagrams overtake others if they may."""
+        """Check that the delays span at least half the jitter and, with ``reorder``, that order changes."""
         asked = rule.conditions
         interval_ms = min(_INTERVAL_MS_MAX, max(_INTERVAL_MS_MIN, asked.jitter_ms * _SPAN_JITTERS / _COUNT))
         measured = await cluster.lab.net.probe(
@@ -61,7 +64,8 @@ class NetJitter(LinkFault):
         evidence = f"{link}: latency is {least:.1f} to {most:.1f} ms{was(was_ms)}"
         if not asked.reorder:
             return Effect(varies, evidence)
-        # What is sent further apart than the delays can differ has no way to overtake.
+        # Datagrams sent further apart than the jitter rarely overtake each other, so seeing no reordering is
+        # then inconclusive.
         overtakes = measured.overtaken > 0 or (None if interval_ms > asked.jitter_ms else False)
         return Effect(
             overtakes if varies else False,
@@ -69,7 +73,7 @@ class NetJitter(LinkFault):
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a reorder that is neither on nor off, too."""
+        """Also reject a ``reorder`` value that is neither true nor false."""
         super().check_params(params)
         if params["reorder"] not in (*_ON, *_OFF):
             raise ConfigError(f"reorder must be true or false, got {params['reorder']!r}")

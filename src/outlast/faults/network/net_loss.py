@@ -13,7 +13,7 @@ from outlast.systems.base import Cluster
 
 
 class NetLoss(LinkFault):
-    """Each packet is lost with the same chance, whatever became of others."""
+    """Drops each packet independently, with a fixed probability."""
 
     name = "net_loss"
     about = "drop a percentage of network packets"
@@ -22,11 +22,10 @@ class NetLoss(LinkFault):
     needs = Conditions(loss_percent=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the loss."""
         return Conditions(loss_percent=float(str(params["loss_percent"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """As many datagrams are lost as chance would have it."""
+        """Check that the measured loss is consistent with the requested loss plus the link's usual loss."""
         asked = rule.conditions.loss_percent
         asked += usual_conditions(cluster.spec, link).loss_percent * (1 - asked / 100)
         measured = await cluster.lab.net.probe(

@@ -1,7 +1,7 @@
-"""A partition: packets between groups of hosts vanish, without any sign to either side.
+"""A network partition: packets between groups of hosts are silently dropped.
 
-Both ends keep their connections open and hear nothing, as when a switch between them dies. The tool's own
-traffic is never cut: it comes from the lab's bridge.
+Both sides keep their connections open and receive nothing, as when a switch between them fails. Outlast's own
+traffic is never dropped, because it originates at the lab's bridge.
 """
 
 from __future__ import annotations
@@ -39,10 +39,10 @@ _DIRECTIONS: Final = {
     "one-way-out": "out",
     "replication-only": "both",
 }
-"""The kinds that can be limited to some peers, and the direction that each cuts."""
+"""The partition kinds that can be restricted with ``peers``, and the direction that each one blocks."""
 
 DCS_PORTS: Final = (2379, 2380, 5432)
-"""etcd's, and the one on which a monitor listens."""
+"""etcd's client and peer ports, and the PostgreSQL port of a monitor."""
 
 POSTGRES_PORTS: Final = (5432,)
 _PROBE_COUNT: Final = 5
@@ -54,7 +54,12 @@ Groups = tuple[tuple[str, ...], tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Hosts:
-    """Hosts of a lab by what they are for. dcs: who decides, a monitor too; others: balancers and the like."""
+    """A lab's hosts, grouped by role.
+
+    Attributes:
+        dcs: The hosts that decide which node is the primary: the DCS members and any monitor.
+        others: All remaining hosts, such as load balancers.
+    """
 
     nodes: tuple[str, ...]
     dcs: tuple[str, ...]
@@ -63,7 +68,7 @@ class Hosts:
 
     @classmethod
     def of(cls, cluster: Cluster) -> Hosts:
-        """Sort the hosts of a cluster's lab."""
+        """Group the hosts of a cluster's lab by role."""
         nodes = tuple(node.name for node in cluster.spec.nodes)
         monitors = (service.name for service in cluster.spec.services if service.kind == "monitor")
         dcs = (*(member.name for member in cluster.spec.dcs), *monitors)
@@ -73,12 +78,12 @@ class Hosts:
 
     @property
     def members(self) -> tuple[str, ...]:
-        """All that are no clients."""
+        """All hosts except the clients."""
         return tuple(dict.fromkeys((*self.nodes, *self.dcs, *self.others)))
 
 
 class NetPartition(NetFault):
-    """Drop packets between groups; what the groups are is the kind."""
+    """Drops packets between groups of hosts. The ``kind`` parameter determines the groups."""
 
     name = "net_partition"
     about = "partition the network between groups of hosts, in one or both directions"
@@ -111,7 +116,7 @@ class NetPartition(NetFault):
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> list[Rule]:
-        """Return one rule for each direction between two groups."""
+        """Return the partition's rules, one for each blocked direction between two groups."""
         kind, clients, peers = str(params["kind"]), str(params["clients"]), str(params["peers"])
         if peers == "all":
             return partition(Hosts.of(cluster), targets, kind, clients, rng)
@@ -124,7 +129,7 @@ class NetPartition(NetFault):
         return around(targets, _without(far_ends(cluster, peers), targets), _DIRECTIONS[kind], CUT, ports)
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """Nothing may arrive."""
+        """Check that no probe datagram arrives."""
         measured = await cluster.lab.net.probe(
             link.source, link.destination, count=_PROBE_COUNT, patience_ms=_PATIENCE_MS, port=link.port
         )
@@ -133,13 +138,13 @@ class NetPartition(NetFault):
         return Effect(True, f"{link}: all {measured.sent} probe packets were dropped{was(was_ms)}")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """What is to be cut is cut, and what a one-way partition leaves open is open."""
+        """Check that the links are blocked and, for a one-way partition, that the reverse direction is open."""
         cut = await super().effective(cluster, injection)
         if not cut.bit or injection.params.get("kind") not in _ONE_WAY:
             return cut
         mine = await self.in_force(cluster, injection)
         if sum(not rule.permanent for rule in await cluster.lab.net.active()) > len(mine):
-            return cut  # another injection may have cut the way back
+            return cut  # another injection may have blocked the reverse direction
         back = spread([Link(link.destination, link.source) for link, _rule in links_of(mine)], _CONTROLS_MAX)
         effects = []
         for link, measured in zip(back, await cluster.lab.net.probe_all(back), strict=True):
@@ -157,9 +162,10 @@ class NetPartition(NetFault):
 def partition(
     hosts: Hosts, targets: tuple[str, ...], kind: str, clients: str, rng: random.Random
 ) -> list[Rule]:
-    """Return the rules of a kind of partition. Pure but for rng, which only halves and majority-ring ask.
+    """Return the rules for a kind of partition.
 
-    Raises ConfigError for a word it does not know and when nothing would be cut.
+    This is a pure function except for ``rng``, which only ``halves`` and ``majority-ring`` use. Raises
+    ConfigError if ``kind`` or ``clients`` is invalid, or if the partition would block nothing.
     """
     if kind not in KINDS:
         raise ConfigError(f"unknown net_partition kind {kind}", hint=f"choose one of: {', '.join(KINDS)}")
@@ -212,9 +218,9 @@ def partition(
 
 
 def _both_ways(group: Sequence[str], other: Iterable[str], ports: tuple[int, ...] = ()) -> list[Rule]:
-    """Cut one group from another.
+    """Return the rules that block both directions between two groups.
 
-    Where they overlap, its hosts are cut from each other, by one rule alone.
+    If the groups overlap, the hosts in both are also cut off from each other. No link is in both rules.
     """
     here, there = tuple(group), tuple(other)
     return [Rule(here, there, ports=ports), Rule(_without(there, here), here, ports=ports)]
@@ -226,17 +232,17 @@ def _without(hosts: Iterable[str], some: Iterable[str]) -> tuple[str, ...]:
 
 
 def _half(members: Sequence[str], targets: tuple[str, ...], rng: random.Random) -> tuple[str, ...]:
-    """Return half of the members, rounded down, with the targets and others that rng picks."""
+    """Return the targets, plus enough random members to make up half of the cluster (rounded down)."""
     size = max(len(members) // 2, len(targets))
     rest = _without(members, targets)
     return targets + tuple(sorted(rng.sample(rest, size - len(targets))))
 
 
 def _ring(members: Sequence[str], rng: random.Random) -> list[Rule]:
-    """Put the members in a ring in which each sees its nearest neighbours, a majority with itself.
+    """Arrange the members in a random ring, in which each reaches only enough neighbours to form a majority.
 
-    Three of them stand in a row instead, for in a ring of three all are neighbours. Source: Jepsen
-    nemesis.clj, majorities-ring and bridge.
+    Three members are arranged in a line instead, because in a ring of three they would all be neighbours.
+    Source: majorities-ring and bridge in Jepsen's nemesis.clj.
     """
     ring = rng.sample(list(members), len(members))
     if len(ring) == 3:

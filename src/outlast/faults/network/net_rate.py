@@ -1,4 +1,8 @@
-"""Bandwidth: the links of a host carry only so much; more waits for at most 0.2 s and is then dropped."""
+"""A bandwidth limit on a host's links.
+
+Excess packets wait in a queue that holds about 0.2 s of traffic (but at least ten packets), and are dropped
+when it is full.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +14,14 @@ from outlast.history.history import JSON
 from outlast.net.base import Conditions, Link, Rule
 from outlast.systems.base import Cluster
 
-_SLOW_KBIT = 1000  # below it small datagrams, so that there are some to count
+_SLOW_KBIT = 1000  # below this rate, probe with small datagrams so that enough of them arrive
 _PACKETS_TO_COUNT = 20
 _DURATION_MS_MIN, _DURATION_MS_MAX = 1000.0, 4000.0
-_OVER_SHARE = 1.2  # of what comes in bursts when the machine is busy
+_OVER_SHARE = 1.2  # allow 20% over the limit, because packets arrive in bursts on a busy machine
 
 
 class NetRate(LinkFault):
-    """Each link, in each direction asked for, has this bandwidth of its own."""
+    """Limits bandwidth separately for each link and each selected direction."""
 
     name = "net_rate"
     about = "limit network bandwidth"
@@ -26,13 +30,12 @@ class NetRate(LinkFault):
     needs = Conditions(rate_kbit=1000)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the bandwidth."""
         return Conditions(rate_kbit=int(str(params["rate_kbit"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """What gets through when we send as fast as we can is no more than the bandwidth.
+        """Send as fast as possible, and check that the throughput exceeds the limit by no more than 20%.
 
-        It shares the link with what else is on it, so it may be less.
+        The throughput may be below the limit, because the probe shares the link with other traffic.
         """
         asked = rule.conditions.rate_kbit
         size = 200 if asked < _SLOW_KBIT else 1400

@@ -1,4 +1,4 @@
-"""Reset: established connections break at both ends, as when a stateful box between them loses its memory."""
+"""Resets established TCP connections at both ends, as when a stateful firewall between them loses its state."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from outlast.systems.base import Cluster
 
 
 class NetReset(Fault):
-    """Once: what connects again afterwards is left alone, so there is nothing to heal."""
+    """Resets connections once. New connections are not affected, so there is nothing to heal."""
 
     name = "net_reset"
     about = "reset a host's established TCP connections"
@@ -33,15 +33,14 @@ class NetReset(Fault):
     scope = Scope.HOSTS
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Ask the lab, which has tried it on its kernel."""
+        """Ask the lab whether its kernel can reset connections."""
         return cluster.lab.net.unavailable_reset()
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse bad ports."""
         ports_of(params["ports"])
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse unknown peers, and peers that this cluster does not have."""
+        """Reject unknown peers, and a ``peers`` value that selects no other host in this cluster."""
         peers = far_ends(cluster, str(params["peers"]))
         if not any(peer != target for peer in peers for target in targets):
             raise ConfigError(
@@ -52,18 +51,18 @@ class NetReset(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note the connections that there are between the targets and their peers."""
+        """Record the existing connections between the targets and their peers."""
         connections = await _connections(cluster, targets, params)
         details: dict[str, JSON] = {"connections": list(connections), "mechanisms": ["sock_diag destroy"]}
         return Injection(self.name, targets, params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Break every connection between them."""
+        """Reset every matching connection between the targets and their peers."""
         peers, ports = far_ends(cluster, str(injection.params["peers"])), ports_of(injection.params["ports"])
         await cluster.lab.net.reset(injection.targets, peers, ports)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """None of the connections that there were is there any more."""
+        """Check that there were matching connections, and that none of them still exists."""
         noted = injection.details.get("connections")
         before = {str(connection) for connection in noted} if isinstance(noted, list) else set()
         if not before:
@@ -76,7 +75,7 @@ class NetReset(Fault):
         return Effect(True, f"{plural(len(before), 'connection')} reset, {len(now)} opened since")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Nothing stays."""
+        """Do nothing: a reset leaves nothing to undo."""
 
 
 async def _connections(

@@ -1,4 +1,4 @@
-"""Slow close: data flows as ever, but the end of a connection is heard late."""
+"""Slow close: data flows normally, but the peer learns late that a connection has been closed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _BIT_SHARE = 0.9
 
 
 class NetSlowClose(LinkFault):
-    """TCP segments with FIN are held back; data that was sent with the close in one segment waits with it."""
+    """Delays TCP segments that have the FIN flag. Any data in the same segment is delayed with it."""
 
     name = "net_slow_close"
     about = "delay the closing of TCP connections"
@@ -27,11 +27,11 @@ class NetSlowClose(LinkFault):
     packets = Packets.CLOSE
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the delay, of segments with FIN."""
+        """Delay every matching packet. ``packets`` restricts the match to FIN segments."""
         return Conditions(delay_ms=float(str(params["delay_ms"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """A connection is answered at once, and its close, which goes along the link, is heard late."""
+        """Connect from the link's destination to its source, and check that the source's close arrives late."""
         asked_ms = rule.conditions.delay_ms
         conversation = await cluster.lab.net.converse(
             link.destination, link.source, patience_ms=2 * asked_ms + 500, port=link.port
