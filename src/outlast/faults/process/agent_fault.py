@@ -1,4 +1,4 @@
-"""Faults that go on because a program on the target's own host keeps them going (see host_agents.py)."""
+"""The base class of faults that are maintained by a helper program on the target host (see host_agents.py)."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ LOG: Final = "log/fault.log"
 
 
 class AgentFault(Fault):
-    """A fault that runs an agent program on each target until it is healed.
+    """A fault that runs a helper program, its "agent", on each target until it is healed.
 
-    ``details["agent"]`` must hold its name, which starts with ``fault:`` and fits the kernel's 15 characters.
+    ``details["agent"]`` must hold the agent's process name, which starts with ``fault:`` and fits the
+    kernel's limit of 15 characters.
     """
 
     mechanism = Mechanism.AGENT
@@ -31,14 +32,14 @@ class AgentFault(Fault):
 
     @abstractmethod
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Return the agent's function and its arguments."""
+        """Return the name of the agent's function, followed by its arguments."""
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Return the agent's function and its arguments in this cluster."""
+        """Return the agent's command for this cluster. By default, this is the same as ``words``."""
         return self.words(params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Start the agents."""
+        """Start the agent on each target."""
         function, *arguments = self.command(cluster, injection.params)
         argv = [f"{self.module}:{function}", *arguments]
         for target in injection.targets:
@@ -54,7 +55,7 @@ class AgentFault(Fault):
         return End(Ending.LEAKED, f"the process that maintains the fault on {host.name} exited")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Stop the agents, which undo their changes, and start any stopped processes."""
+        """Stop the agents, which undo their changes, and start any services that are not running."""
         name = str(injection.details["agent"])
         for target in injection.targets:
             host = cluster.lab.hosts[target]
@@ -64,7 +65,7 @@ class AgentFault(Fault):
 
 
 async def agents(host: Host, name: str) -> list[int]:
-    """Return the pids of an agent on a host."""
+    """Return the pids of the live processes on a host that have this agent name."""
     return [
         process.pid
         for process in await host.processes()
@@ -73,7 +74,7 @@ async def agents(host: Host, name: str) -> list[int]:
 
 
 async def end_agent(host: Host, name: str) -> None:
-    """Have an agent undo what it does and end. Raises HostError when it does not."""
+    """Send SIGTERM to an agent, so that it undoes its changes and exits. Raises HostError if it does not exit."""
     await host.signal(signal.SIGCONT, pids=await agents(host, name))  # another fault may have stopped it
     await host.signal(signal.SIGTERM, pids=await agents(host, name))
 

@@ -1,7 +1,8 @@
-"""Hosts whose programs get only a share of the time: a starved virtual machine, a slow member of the DCS.
+"""Limits a host's processes to a fraction of the time, to simulate a starved virtual machine or a slow DCS member.
 
-They are stopped for most of each short period and run in the rest, as the kernel's own bandwidth control does it
-(CFS quota). Needs no privilege and no control group, and ends with the host.
+In each short period, the processes are stopped for most of the time and run for the rest, much as with the
+kernel's CPU bandwidth control (CFS quota). This needs no privileges and no control group, and it ends when
+the host does.
 """
 
 from __future__ import annotations
@@ -21,11 +22,14 @@ from outlast.systems.base import Cluster
 
 SAMPLES: Final = 25
 SAMPLE_S: Final = 0.037
-"""No divisor of any likely period, so that samples fall on all parts of it."""
+"""The sampling interval. It divides no likely period evenly, so samples fall in all phases of the cycle."""
 
 
 class CpuStarve(AgentFault):
-    """It bit when samples of the processes' states show them stopped for at least half the time they should be."""
+    """Repeatedly suspends and resumes a host's processes.
+
+    The fault took effect if sampling finds the processes stopped for at least half of the intended time.
+    """
 
     def __init__(self, name: str, about: str, on: str, share_percent: float, *, dcs: bool) -> None:
         self.name = name
@@ -44,20 +48,20 @@ class CpuStarve(AgentFault):
         )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """The one for the DCS needs one."""
+        """Require a DCS if this is the variant that targets DCS members."""
         return (
             f"this {cluster.spec.system} cluster has no DCS" if self._dcs and not cluster.spec.dcs else None
         )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Say how much time they get."""
+        """Return the ``throttle`` command, with the share of time to run and the period in seconds."""
         share = number(params, "share_percent") / 100
         if share >= 1:
             raise ConfigError("share_percent must be below 100")
         return ["throttle", str(share), str(number(params, "period_ms", 10) / 1000)]
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Add the names of the processes to slow down, unless that is all of them."""
+        """Append the names of the processes to slow down, unless all processes are to be slowed."""
         return [*self.words(params), *self._names(cluster)]
 
     def _names(self, cluster: Cluster) -> Sequence[str]:
@@ -66,17 +70,17 @@ class CpuStarve(AgentFault):
         return ()
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse what the agent cannot be started with."""
+        """Reject parameters from which the agent's command cannot be built."""
         self.words(params)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Name the agent."""
+        """Choose a random name for the agent."""
         return Injection(self.name, targets, params, {"agent": f"fault:slow{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Sample who is stopped."""
+        """Sample the process states, to estimate the fraction of time for which the processes are stopped."""
         wanted = 1 - number(injection.params, "share_percent") / 100
         evidence, names = [], self._names(cluster)
         for target in injection.targets:

@@ -1,4 +1,4 @@
-"""A process that dies again as soon as it is back: killed every few seconds by a program on its own host."""
+"""A crash loop: a helper program on the host kills a process every few seconds, whenever it has come back."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from outlast.systems.registry import system
 
 
 class CrashLoop(_OnProcesses, AgentFault):
-    """It took effect when those that ran are gone and the killer lives, ready for the next."""
+    """Kills a process repeatedly.
+
+    The fault took effect if the original processes are gone and the agent is running.
+    """
 
     name = "crash_loop"
     about = "kill a process repeatedly, every few seconds"
@@ -32,11 +35,11 @@ class CrashLoop(_OnProcesses, AgentFault):
     )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Say how often to kill what."""
+        """Return the ``crash_loop`` command, with the interval and the process to kill."""
         return ["crash_loop", str(number(params, "every_s", 0.1)), str(params["process"])]
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Add the pid file of a process that has one."""
+        """Add the program's pid file, if it has one, and whether to kill its children too."""
         *start, process = self.words(params)
         kind = system(cluster.spec.system)
         program = kind.parent_processes.get(process, process)
@@ -48,11 +51,11 @@ class CrashLoop(_OnProcesses, AgentFault):
         return [*start, program, kind.pid_files[program], extent]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse what the agent cannot be started with."""
+        """Reject parameters from which the agent's command cannot be built."""
         self.words(params)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse a process that a target does not have, or that is another program on each."""
+        """Reject a process that a target does not have, or that is a different program on different targets."""
         process = str(params["process"])
         for target in targets:
             check_process(cluster, target, process)
@@ -65,7 +68,7 @@ class CrashLoop(_OnProcesses, AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note who will die first."""
+        """Record the pids that will be killed first, and choose a random name for the agent."""
         params = {**params, "process": process_name(cluster, targets[0], str(params["process"]))}
         first: dict[str, JSON] = {}
         for target in targets:
@@ -75,7 +78,7 @@ class CrashLoop(_OnProcesses, AgentFault):
         )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """None of the first victims lives, and the agent does."""
+        """Check that the original processes are gone and that the agent is still running."""
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             alive = {process.pid for process in await host.processes() if process.state != "Z"}

@@ -1,6 +1,7 @@
-"""Faults of the store that holds the leader's lock: its members die, or hang.
+"""Faults that kill or pause members of the DCS, the store that holds the leader key.
 
-How many is the target's business: ``dcs-leader``, ``dcs-member``, ``dcs-majority``, ``dcs-all``.
+The target determines how many members are affected: ``dcs-leader``, ``dcs-member``, ``dcs-majority`` or
+``dcs-all``.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from outlast.systems.base import Cluster, HasConsensus
 
 
 class DcsSignal(ProcessSignal):
-    """A signal to the store's members; says also whether the store still has a leader."""
+    """Sends a signal to DCS members. The evidence also reports whether the DCS still has a leader."""
 
     params: tuple[Param, ...] = ()
     scope = Scope.DCS
@@ -27,10 +28,10 @@ class DcsSignal(ProcessSignal):
     def __init__(self, name: str, about: str, number: signal.Signals, on: str) -> None:
         super().__init__(name, about, number)
         self.on = on
-        self.lasts = True  # nobody starts a member again
+        self.lasts = True  # a killed member is not restarted until the fault is healed
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a DCS."""
+        """Require a cluster that has a DCS."""
         if not cluster.spec.dcs or not isinstance(cluster, HasConsensus):
             return f"this {cluster.spec.system} cluster has no DCS"
         return super().unavailable_reason(cluster)
@@ -38,7 +39,7 @@ class DcsSignal(ProcessSignal):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Find the members' processes. Raises HostError for a target that is no member."""
+        """Find the members' server processes. Raises HostError if a target is not a DCS member."""
         strangers = set(targets) - {member.name for member in cluster.spec.dcs}
         if strangers:
             raise HostError(f"{', '.join(sorted(strangers))} is not a member of the DCS")
@@ -47,7 +48,7 @@ class DcsSignal(ProcessSignal):
         )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look at the members, and ask the store who leads."""
+        """Check that the members are down or paused and, if they are a majority, that the DCS has no leader."""
         members = await super().effective(cluster, injection)
         if not members.bit or not isinstance(cluster, HasConsensus):
             return members

@@ -1,7 +1,7 @@
-"""Programs that run on a host of the lab for as long as a fault lasts, and one that measures there.
+"""Helper programs that run on a lab host while a fault is active, and one that measures disk latency there.
 
-They outlive the tool, end with their host, and undo what they did when they get SIGTERM. Only the standard library:
-they are called in a child of the host's init, without exec.
+They outlive the Outlast command that started them, die with their host, and undo their changes on SIGTERM.
+They are called in a fork of the host's init, without an exec, so they rely only on the standard library.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from outlast.moved import moved_names
 
 
 def _processes() -> dict[int, tuple[int, str, str]]:
-    """Return parent, name and state letter of each process but the host's init and this one."""
+    """Return the parent, name and state letter of each process by pid, except the host's init and this process."""
     processes = {}
     for entry in Path("/proc").iterdir():
         if not entry.name.isdecimal() or int(entry.name) in (1, os.getpid()):
@@ -36,16 +36,18 @@ def _processes() -> dict[int, tuple[int, str, str]]:
 
 
 def send_signal(pid: int, number: signal.Signals) -> None:
-    """Signal a process unless it has ended."""
+    """Signal a process, ignoring one that has already exited."""
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, number)
 
 
 def crash_loop() -> int:
-    """Kill a program again and again.
+    """Kill a program repeatedly.
 
-    argv: period in seconds, the program's name, and optionally its pid file and ``tree`` or ``parent``. With a pid
-    file only that process is killed, and with ``tree`` also its children. Without one, commas separate several names.
+    The arguments are the period in seconds, the program's name, and optionally its pid file and either
+    ``tree`` (the default) or ``parent``. With a pid file, the process that it names is killed. Without one,
+    processes are selected by name, and several names can be separated by commas. ``tree`` also kills child
+    processes with a matching name, and ``parent`` does not.
     """
     period_s, process = float(sys.argv[1]), sys.argv[2]
     pid_file, extent = sys.argv[3:] or ("", "tree")
@@ -56,7 +58,8 @@ def crash_loop() -> int:
                 master = int(Path(pid_file).read_text().split("\n", 1)[0])
             except (OSError, ValueError):
                 master = 0
-            # By name too: after a crash the lock file names a pid that may belong to another program by now.
+            # Match the name too, because after a crash the pid file is stale and another program may have
+            # reused the pid.
             doomed = [
                 pid
                 for pid, (parent, name, _state) in processes.items()
@@ -75,9 +78,10 @@ def crash_loop() -> int:
 
 
 def throttle() -> int:
-    """argv: share of the time in which the host's programs may run, period in seconds, and optionally their names.
+    """Repeatedly stop and resume the host's processes.
 
-    Never lets anything go on that another had stopped.
+    The arguments are the fraction of time for which the processes may run, the period in seconds, and
+    optionally the names of the processes. A process that is found already stopped is never resumed.
     """
     share, period_s, names = float(sys.argv[1]), float(sys.argv[2]), sys.argv[3:]
     held: set[int] = set()
@@ -104,7 +108,11 @@ def exit_cleanly(_number: int, _frame: FrameType | None) -> None:
 
 
 def limit_memory() -> int:
-    """argv: bytes that each program may map beyond what it has mapped. Lifts the limits when it is ended."""
+    """Limit the address space (RLIMIT_AS) of the host's processes, and remove the limits on exit.
+
+    The only argument is the number of bytes that each process may map in addition to what it has already
+    mapped.
+    """
     headroom = int(sys.argv[1])
     seen: set[int] = set()
     signal.signal(signal.SIGTERM, exit_cleanly)
@@ -119,7 +127,7 @@ def limit_memory() -> int:
                         * resource.getpagesize()
                     )
                     soft, hard = resource.prlimit(pid, resource.RLIMIT_AS)
-                    if soft == resource.RLIM_INFINITY:  # else it has its parent's
+                    if soft == resource.RLIM_INFINITY:  # otherwise it has inherited its parent's limit
                         resource.prlimit(pid, resource.RLIMIT_AS, (mapped + headroom, hard))
                     seen.add(pid)
             time.sleep(0.2)
@@ -131,14 +139,18 @@ def limit_memory() -> int:
 
 
 def time_disk() -> int:
-    """argv: what (write, read), bytes at a time, least and most times, seconds. Prints how long each took, in ms.
+    """Time a series of disk operations, and print the duration of each in ms.
 
-    write: into one place of a file and fdatasync, as a server does with its log; read: past the page cache. It ends
-    once it has done so for the seconds, after the least number of times.
+    The arguments are the operation (``write`` or ``read``), its size in bytes, the minimum and maximum number
+    of operations, and a time limit in seconds. The time limit applies only after the minimum number of
+    operations.
+
+    A write overwrites the start of a file and calls fdatasync, much as a server does with its WAL. A read
+    bypasses the page cache.
     """
     what, size, least, most, patience_s = sys.argv[1], *map(int, sys.argv[2:5]), float(sys.argv[5])
     path = Path(f".timed-{os.getpid()}")
-    block = mmap.mmap(-1, size)  # aligned, as reading past the cache wants it
+    block = mmap.mmap(-1, size)  # page-aligned, as O_DIRECT requires
     block.write(os.urandom(size))
     started = time.monotonic()
     took: list[float] = []

@@ -1,7 +1,7 @@
-"""Faults that are one signal to a process and all that belong to it: kill, stop, pause.
+"""Faults that send one signal to a process and its children: kill, stop and pause.
 
-One mechanism, three meanings: SIGKILL is a crash, SIGTERM an unplanned clean shutdown, SIGSTOP a process that
-hangs while its host, and so its TCP connections, live on.
+SIGKILL simulates a crash, and SIGTERM an unplanned clean shutdown. SIGSTOP simulates a process that hangs
+while its host, and therefore its TCP connections, stay up.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Service
 
 MANAGER: Final = "manager"
-"""The name for whatever manages the server on a node."""
+"""The generic process name for a node's cluster manager, on any system."""
 
 SERVER: Final = "server"
-"""The name for a host's server, on any system."""
+"""The generic process name for a host's server, on any system."""
 
 
 END_TIMEOUT_S: Final = 20.0
@@ -44,14 +44,17 @@ _WHICH = Param(
 
 class _OnProcesses(Fault):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a system that can tell its processes apart."""
+        """Require a system that can identify its processes by name."""
         if isinstance(cluster, Killable):
             return None
         return f"{cluster.spec.system} does not support process faults"
 
 
 class ProcessSignal(_OnProcesses):
-    """Send number to a process; it took effect when the processes that were there are gone, or stopped."""
+    """Sends a signal to a process.
+
+    The fault took effect if the original processes are gone or, for SIGSTOP, stopped.
+    """
 
     mechanism = Mechanism.SIGNAL
     params: tuple[Param, ...] = (_WHICH,)
@@ -63,7 +66,7 @@ class ProcessSignal(_OnProcesses):
         self.lasts = number is signal.SIGSTOP
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse a process that a target does not have."""
+        """Reject a process that a target does not have, and SIGTERM to a parent process alone."""
         process = str(params.get("process", SERVER))
         if self.number is signal.SIGTERM and (tree := _parents(cluster).get(process)):
             raise ConfigError(
@@ -71,26 +74,26 @@ class ProcessSignal(_OnProcesses):
                 hint=f"set `process: {tree}`, or use process_kill or process_pause",
             )
         for target in targets:
-            # Stopping the manager is the clean way to stop a node; without a manager, that is stopping its server.
+            # The clean way to stop a node is to stop its manager. On a node without a manager, it is to stop
+            # the server.
             is_clean_stop = self.number is signal.SIGTERM and len(process_names(cluster, target)) == 1
             check_process(cluster, target, SERVER if is_clean_stop and process == MANAGER else process)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Find the process on each target."""
+        """Record the process's pids on each target."""
         pids: dict[str, JSON] = {}
         for target in targets:
             pids[target] = list(await find(cluster, target, str(params["process"])))
         return Injection(self.name, targets, params, {"pids": pids})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Signal the process on each target."""
         for target in injection.targets:
             await cluster.lab.hosts[target].signal(self.number, pids=pids_of(injection, "pids", target))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look at the state of the processes that were there."""
+        """Check that the recorded processes are gone or, for SIGSTOP, stopped."""
         count = 0
         for target in injection.targets:
             pids = pids_of(injection, "pids", target)
@@ -107,7 +110,7 @@ class ProcessSignal(_OnProcesses):
         return Effect(True, f"{process}: {plural(count, 'process', 'processes')} {ended}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """A paused process runs again or is gone; a killed one has been started again."""
+        """Detect that a paused process has resumed or died, or that a terminated process has been restarted."""
         (target,) = injection.targets
         process, before = str(injection.params["process"]), pids_of(injection, "pids", target)
         host = cluster.lab.hosts[target]
@@ -119,7 +122,7 @@ class ProcessSignal(_OnProcesses):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Let stopped processes go on; start what belongs on the nodes and does not run, or is about to end."""
+        """Resume paused processes or wait for terminating ones to exit, then start any missing services."""
         if self.number is signal.SIGTERM:
             pids = {target: pids_of(injection, "pids", target) for target in injection.targets}
             await end_in_order(cluster, pids, pids, END_TIMEOUT_S)
@@ -130,12 +133,12 @@ class ProcessSignal(_OnProcesses):
         await bring_back(cluster, injection.targets)
 
     def _shows(self, state: str | None) -> bool:
-        """Whether a process in this state (None: gone, Z: gone but for its entry) shows the signal's effect."""
+        """Return whether a process state shows the signal's effect. None means gone, and Z means a zombie."""
         return state in (None, "Z") or (self.number is signal.SIGSTOP and state in ("T", "t"))
 
 
 async def find(cluster: Cluster, node: str, process: str) -> list[int]:
-    """Return the pids of a named process on a node. Raises ConfigError for a name the system does not know."""
+    """Return the pids of a named process on a node. Raises ConfigError if the node has no such process name."""
     name = process_name(cluster, node, process)
     if (tree := _parents(cluster).get(name)) is None:
         return await process_ids(cluster, node, name)
@@ -145,14 +148,14 @@ async def find(cluster: Cluster, node: str, process: str) -> list[int]:
 
 
 def check_process(cluster: Cluster, node: str, process: str) -> None:
-    """Raise ConfigError for a process that a node does not have, and for a manager where there is none."""
+    """Raise ConfigError if a node has no such process, or if ``manager`` is requested on a node without one."""
     process_name(cluster, node, process)
     if process == MANAGER and not has_manager(cluster, node):
         raise ConfigError(f"{node} has no cluster manager", hint=f"set `process: {SERVER}`")
 
 
 def has_manager(cluster: Cluster, node: str) -> bool:
-    """Return whether a host has a manager: a process that its system names before the server."""
+    """Return whether a host has a cluster manager, which its system lists as a process before the server."""
     if isinstance(cluster, HasSealedHosts):
         return cluster.has_manager(node)
     kind = _service_kind(cluster, node)
@@ -168,9 +171,9 @@ def _parents(cluster: Cluster) -> Mapping[str, str]:
 
 
 def process_name(cluster: Cluster, node: str, process: str) -> str:
-    """Return the name that a node knows a process by: manager and server on any system, others by name.
+    """Translate ``manager`` or ``server`` to the node's actual process name. Other valid names are unchanged.
 
-    Raises ConfigError for a name the system does not know.
+    Raises ConfigError if the node has no such process.
     """
     names = process_names(cluster, node)
     if process == MANAGER and names:

@@ -1,4 +1,4 @@
-"""All of a cluster is stopped in order, as for maintenance of the whole room, and later started again."""
+"""Shuts the entire cluster down cleanly and later starts it again, as for data centre maintenance."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from outlast.systems.wait import wait_for
 
 
 class StopAll(_OnProcesses):
-    """SIGTERM to the manager of every target, which stops its server; healing starts them all."""
+    """Sends SIGTERM to each target's cluster manager, which stops its server. Healing starts them all again."""
 
     name = "stop_all_start_all"
     about = "shut down all cluster managers and servers cleanly, then start them together"
@@ -37,30 +37,30 @@ class StopAll(_OnProcesses):
     on = "all"
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a timeout below one second."""
+        """Reject a ``dcs`` value that is not a boolean, and a timeout below one second."""
         flag(params, "dcs")
         number(params, "stop_s", 1)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse a host without a process to stop."""
+        """Reject a host that has no process to stop."""
         for target in targets:
             process_name(cluster, target, SERVER)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note all that runs on the targets, the members of the DCS last."""
+        """Record the processes to stop. If ``dcs`` is set, the DCS members are added to the targets."""
         dcs = [member.name for member in cluster.spec.dcs] if flag(params, "dcs") else []
         everyone = (*targets, *(name for name in dcs if name not in targets))
         pids: dict[str, JSON] = {name: list(await self._pids(cluster, name, params)) for name in everyone}
         return Injection(self.name, everyone, params, {"pids": pids})
 
     async def _pids(self, cluster: Cluster, host: str, params: Mapping[str, JSON]) -> list[int]:
-        """Return the processes of a host that must end."""
+        """Return the pids of the processes on a host that must exit."""
         return await _all_pids(cluster, host)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Stop the nodes together, then the DCS. Raises ClusterError when they do not end in time."""
+        """Stop all the nodes together, then the DCS. Raises ClusterError if they do not exit in time."""
         for group in reversed(by_need(cluster, injection)):
             for name in group:
                 await cluster.lab.hosts[name].signal(signal.SIGTERM, pids=await _manager_pids(cluster, name))
@@ -82,7 +82,7 @@ class StopAll(_OnProcesses):
                 await wait_for(still, timeout_s, goal)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """None of those that ran is left, and nobody has taken their place."""
+        """Check that some processes were running before, and that none is running now, not even a restarted one."""
         count = 0
         for name in injection.targets:
             left = await self._pids(cluster, name, injection.params)
@@ -94,7 +94,7 @@ class StopAll(_OnProcesses):
         )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Nothing may start before the fault is healed."""
+        """Report a leak if any process has started before the fault is healed."""
         (target,) = injection.targets
         left = await self._pids(cluster, target, injection.params)
         return (
@@ -104,7 +104,7 @@ class StopAll(_OnProcesses):
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """See the stop through where it got only half-way; start the DCS, then all nodes."""
+        """Complete the shutdown if it was interrupted, then start the DCS, and then the other hosts."""
         for group in reversed(by_need(cluster, injection)):
             pids = {name: pids_of(injection, "pids", name) for name in group}
             told = {name: set(pids[name]).intersection(await _manager_pids(cluster, name)) for name in group}
@@ -114,16 +114,17 @@ class StopAll(_OnProcesses):
 
 
 def by_need(cluster: Cluster, injection: Injection) -> tuple[list[str], list[str]]:
-    """Return the members of the DCS, and the nodes, which need them."""
+    """Split the targets into startup order: first the DCS members, then the other hosts, which depend on them."""
     dcs = {member.name for member in cluster.spec.dcs}
     members = [name for name in injection.targets if name in dcs]
     return members, [name for name in injection.targets if name not in dcs]
 
 
 async def _kill_hung_managers(cluster: Cluster, nodes: list[str]) -> bool:
-    """Kill the managers that have stopped their servers but do not exit, as systemd would. Return whether any was.
+    """Kill any cluster manager that has stopped its server but has not exited, as systemd would.
 
-    A server that is still shutting down is never killed: that would be a crash, not the fault that was asked for.
+    Returns whether any manager was killed. A server that is still shutting down is never killed, because that
+    would be a crash instead of the clean shutdown that was requested.
     """
     killed = False
     for node in nodes:
@@ -137,7 +138,7 @@ async def _kill_hung_managers(cluster: Cluster, nodes: list[str]) -> bool:
 
 
 async def _manager_pids(cluster: Cluster, node: str) -> list[int]:
-    """Return the pids to signal: the manager's if it ends its server too, otherwise all."""
+    """Return the pids to signal: only the manager's if it stops its own server, and otherwise all of them."""
     if not (has_manager(cluster, node) and system(cluster.spec.system).manager_starts_server):
         return await _all_pids(cluster, node)
     return await process_ids(cluster, node, process_names(cluster, node)[0])
