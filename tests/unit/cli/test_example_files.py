@@ -15,7 +15,7 @@ def _in_an_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_the_copies_are_where_the_tour_expects_them() -> None:
     written = outlast_in_process("examples", "--json").json["written"]
-    assert "examples/imports/patroni-1.yml" in written
+    assert {"examples/imports/patroni-1.yml", "examples/.env.test", "examples/.env.prod"} <= set(written)
     assert outlast_in_process("validate", "examples/cluster.yaml").code == 0
 
 

@@ -10,6 +10,7 @@ from unittest.mock import AsyncMock, Mock, patch
 from xml.etree import ElementTree
 
 import pytest
+from program import outlast_in_process
 from waiting import forever
 
 import outlast.experiments.suites.suite as suite_module
@@ -86,16 +87,15 @@ async def test_a_suite_that_is_stopped_ends_early_with_what_there_is(tmp_path: P
         ("failover", "raftlog", "requires has-servers, which raftlog does not support"),
     ],
 )
-async def test_a_suite_with_nothing_to_run_is_refused_before_a_lab_starts(name, system, reason):
-    shown: list[Any] = []
-    with patch.object(SuiteLabs, "cluster", AsyncMock()) as start, pytest.raises(UnavailableError) as refused:
-        await run_suite(load_suite(name), RunRequest(seed=1, system=system), shown.append)
-    assert f"the suite {name} has no test that can run on {system}" in refused.value.message
-    assert reason in refused.value.message
-    assert (start.call_count, shown) == (0, [])
+def test_a_suite_with_nothing_to_run_is_refused_before_a_lab_starts(name, system, reason):
+    with patch.object(SuiteLabs, "cluster", AsyncMock()) as start:
+        done = outlast_in_process("suite", name, "--system", system)
+    assert (done.code, done.out, start.call_count) == (64, "", 0)
+    assert f"the suite {name} has no test that can run on {system}" in done.err
+    assert reason in done.err
 
 
-async def test_a_skipped_test_starts_no_lab_and_is_shown_in_its_place() -> None:
+async def test_a_skipped_test_starts_no_lab() -> None:
     async def passes(_stage: Stage) -> list[Finding]:
         return [expect("holds", True, "it does")]
 

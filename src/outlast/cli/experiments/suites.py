@@ -30,6 +30,7 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, MANNER, asynchronous, print_json, say, write_file
 from outlast.config import split_overrides
+from outlast.experiments.suites._applicability import nothing_to_run
 from outlast.experiments.suites.suite import load_suite, run_suite
 from outlast.history.store import load_run
 from outlast.plugins.postgres.workloads.drivers.kit import KIT
@@ -39,7 +40,7 @@ from outlast.report.html.write import check_page_file, write_page
 from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport
-from outlast.report.suite_report import MemberReport, SuiteReport
+from outlast.report.suite_report import MemberReport, SkippedReport, SuiteReport
 from outlast.report.terminal import print_brief, print_run, print_suite_verdict
 
 
@@ -50,6 +51,24 @@ class SuiteOptions(RunOptions):
     duration: str | None = None
     html_file: str | None = None
     only: str | None = None
+
+
+class _TestPrinter:
+    """Prints each test as it ends. Skipped tests wait until one has run, because a suite without any is refused."""
+
+    def __init__(self) -> None:
+        self._waiting: list[MemberReport] = []
+        self._any_ran = False
+
+    def show(self, member: MemberReport) -> None:
+        self._waiting.append(member)
+        self._any_ran = self._any_ran or not isinstance(member, SkippedReport)
+        while self._any_ran and self._waiting:
+            print_brief(OUT, self._waiting.pop(0))
+        if MANNER.verbose and isinstance(member, RunReport):
+            say("")
+            print_run(OUT, member)
+            say("")
 
 
 @click.command()
@@ -104,17 +123,12 @@ async def suite(name: str, options: SuiteOptions) -> int:
         *options.words(),
     ]
 
-    def shown(member: MemberReport) -> None:
-        if options.as_json:
-            return
-        print_brief(OUT, member)
-        if MANNER.verbose and isinstance(member, RunReport):
-            say("")
-            print_run(OUT, member)
-            say("")
-
+    printer = _TestPrinter()
     with Reporter(f"suite {name}") as progress:
-        report = await run_suite(loaded, options.request(replay, progress, overrides), shown)
+        request = options.request(replay, progress, overrides)
+        report = await run_suite(loaded, request, (lambda _member: None) if options.as_json else printer.show)
+    if not report.ran:
+        raise nothing_to_run(loaded, report.members, request)
     if options.junit_file is not None:
         write_file(options.junit_file, junit(report.members))
     card = scorecard(report.members)

@@ -2,8 +2,7 @@
 
 The suite goes on whatever a test does, and a test that did not pass has a store. A drill that finds a known weakness
 of the system passes, and reports what it found. A test that needs a missing capability, fault or privilege is skipped
-with that reason, if possible without a lab. The verdict is the worst of the tests that ran. A suite in which every test
-is skipped is refused.
+with that reason, before its lab starts. The verdict is the worst of the tests that ran, and ``invalid`` if none ran.
 
 Tests that want the same cluster share one lab for as long as each passes and leaves it healthy. With ``--lab``, all
 run on that lab.
@@ -35,7 +34,6 @@ from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.suites._applicability import (
     NEEDS_OWN_CLUSTER,
-    nothing_to_run,
     planned_subject,
     require_runnable,
     subject,
@@ -92,11 +90,11 @@ async def run_suite(
     If it is cancelled, it removes its labs and returns the results so far, with the verdict ``fail``.
 
     Args:
-        shown: Is given each test's report as soon as the test has ended. Skipped tests wait until one has run.
+        shown: Is given each test's report as soon as the test has ended.
 
     Raises:
         ConfigError: A setting is invalid.
-        UnavailableError: No test can run on this cluster or machine. It is a MissingExtraError if an extra would help.
+        MissingExtraError: No test can run without an extra.
     """
     began, started = now_ns(), timestamp()
     of_drill = _on_own_system if suite.own_systems else _member
@@ -124,7 +122,6 @@ async def run_suite(
         for check, own in specs.items()
     ]
     turns += [_Turn(member.name, member.title, partial(of_member, member)) for member in members]
-    shown_count = 0
     try:
         for turn in turns:
             begun = now_ns()
@@ -138,10 +135,7 @@ async def run_suite(
                 finding = expect("ended_early", False, "interrupted before it finished")
                 report = await _code_report(turn.name, turn.title, spec, [finding], begun, labs, request)
             reports.append(report)
-            if shown_count or not isinstance(report, SkippedReport):
-                for waiting in reports[shown_count:]:
-                    shown(waiting)
-                shown_count = len(reports)
+            shown(report)
     finally:
         await labs.drop()
     if labs.trouble:
@@ -150,13 +144,11 @@ async def run_suite(
         reports.append(await _code_report("labs", title, spec, findings, now_ns(), labs, request))
         shown(reports[-1])
     ran = [report for report in reports if not isinstance(report, SkippedReport)]
-    if not ran:
-        raise nothing_to_run(suite, reports, request)
     return SuiteReport(
         suite=suite.name,
         title=suite.title,
-        system=", ".join(dict.fromkeys(report.system for report in ran)),
-        verdict=worst(report.verdict for report in ran),
+        system=", ".join(dict.fromkeys(report.system for report in ran)) or spec.system,
+        verdict=worst(report.verdict for report in ran) if ran else Verdict.INVALID,
         ended=ended or None,
         seed=request.seed,
         replay=request.replay,
