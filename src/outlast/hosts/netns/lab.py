@@ -217,7 +217,7 @@ def _require_pidfds() -> None:
     except OSError as error:
         raise UnavailableError(
             f"labs require the pidfd_open system call, which failed: {error.strerror}",
-            hint="use Linux 5.3 or newer; if Outlast runs in a container, start the container with --privileged",
+            hint="use Linux 5.8 or newer; if Outlast runs in a container, start the container with --privileged",
         ) from error
 
 
