@@ -28,6 +28,12 @@ _BUILDERS: Final[dict[str, Any]] = {
     "state-timeline": statetimeline.Panel,
     "table": table.Panel,
 }
+_NEWER_STAT_OPTIONS: Final = {
+    "percentChangeColorMode": "standard",
+    "showPercentChange": False,
+    "wideLayout": True,
+}
+"""Grafana's defaults for the required options that the SDK does not have."""
 
 
 def grafana_json(dashboard: Dashboard) -> str:
@@ -52,6 +58,7 @@ def grafana_json(dashboard: Dashboard) -> str:
         for panel in row.panels:
             builder = builder.with_panel(_panel(panel))
     document = json.loads(JSONEncoder(sort_keys=True).encode(builder.build()))
+    _update_to_current_schema(document)
     for number, panel in enumerate(document["panels"], start=1):
         panel["id"] = number
     drawn = [panel for panel in document["panels"] if panel["type"] != "row"]
@@ -61,6 +68,19 @@ def grafana_json(dashboard: Dashboard) -> str:
     document["annotations"] = {"list": [*([_faults()] if dashboard.faults else []), _failovers(dashboard)]}
     document["id"] = None
     return json.dumps(document, indent=1, sort_keys=True) + "\n"
+
+
+def _update_to_current_schema(document: dict[str, Any]) -> None:
+    """Correct the SDK's output, which is for Grafana 10.1, where it does not match ``@grafana/schema``."""
+    document.pop("style", None)
+    for variable in document["templating"]["list"]:
+        for key in ("id", "auto", "auto_count", "auto_min"):
+            variable.pop(key, None)
+    for panel in document["panels"]:
+        if panel.get("options") is None:
+            panel.pop("options", None)
+        elif panel["type"] == "stat":
+            panel["options"] = _NEWER_STAT_OPTIONS | panel["options"]
 
 
 def _panel(panel: DashboardPanel) -> Any:
