@@ -1,8 +1,9 @@
 #!/bin/sh
 # Install the Debian packages that some systems and routes need, without starting their services.
+# Also install node-postgres and the packages that check the dashboards, from npm.
 # usage: systems.sh [--kubernetes] [--list]
 # --kubernetes installs the packages for the tests' Kubernetes nodes instead.
-# --list prints the packages and installs nothing.
+# --list prints the Debian packages and installs nothing.
 # A package that cannot be installed is reported and skipped. Features that need it are then unavailable, and their
 # tests are skipped. Exit status: 1 if a package is still missing, 2 if this user or machine cannot install packages.
 set -u
@@ -30,36 +31,63 @@ packages() { printf '%s\n' $PACKAGES | sed "s/MAJOR/$(postgres_major)/"; }
 
 has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null 2>&1; }
 
-from_npm=
+for_kubernetes=
 if [ "${1:-}" = --kubernetes ]; then
   shift
+  for_kubernetes=yes
   PACKAGES="postgresql-MAJOR containernetworking-plugins nftables iptables iproute2 netbase procps tini"
   # Docker's own packages provide these two, and Debian's would replace them.
   has containerd || PACKAGES="$PACKAGES containerd"
   has runc || PACKAGES="$PACKAGES runc"
-elif has npm; then
-  # The driver kit's node-postgres. Debian's package conflicts with other Node.js installations, which include npm.
-  from_npm=yes
-else
-  PACKAGES="$PACKAGES nodejs node-pg"
+elif ! has npm; then
+  # These conflict with other Node.js installations, which include npm.
+  PACKAGES="$PACKAGES nodejs npm"
 fi
 if [ "${1:-}" = --list ]; then
   packages
   exit 0
 fi
-if [ -n "$from_npm" ] && [ "$(id -u)" = 0 ] && [ ! -d /usr/local/lib/node_modules/pg ]; then
-  timeout 300 npm install --silent --global --prefix /usr/local --ignore-scripts pg@8 ||
-    echo "systems: npm could not install pg" >&2
-fi
+
+SCHEMA_PINS=$(dirname "$0")/../tests/support/grafana_schema/package.json
+SCHEMA_DIRECTORY=/usr/local/lib/outlast-tests/grafana-schema
+
+npm_install() { timeout 300 npm install --loglevel error --no-audit --no-fund --ignore-scripts "$@" >/dev/null; }
+has_pg() { [ -d /usr/local/lib/node_modules/pg ]; }
+# npm ls fails unless every package is installed in its pinned version.
+has_schema() {
+  cmp -s "$SCHEMA_PINS" "$SCHEMA_DIRECTORY/package.json" && npm ls --prefix "$SCHEMA_DIRECTORY" >/dev/null 2>&1
+}
+install_schema() {
+  mkdir -p "$SCHEMA_DIRECTORY" && cp "$SCHEMA_PINS" "$SCHEMA_DIRECTORY" &&
+    npm_install --no-package-lock --prefix "$SCHEMA_DIRECTORY"
+}
+install_from_npm() {
+  has_pg || npm_install --global --prefix /usr/local pg@8
+  has_schema || install_schema
+}
+missing_from_npm() {
+  [ -z "$for_kubernetes" ] || return 0
+  has_pg || echo "pg (npm)"
+  has_schema || echo "@grafana/schema (npm)"
+}
 
 is_there() { [ "$(dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null)" = "ii " ]; }
 missing() { for package in $(packages); do is_there "$package" || echo "$package"; done; }
 
-wanted=$(missing)
-if [ -z "$wanted" ]; then
+# Install the npm packages, report the result and exit. This comes last, because apt may have to provide npm.
+finish() {
+  [ -z "$(missing_from_npm)" ] || install_from_npm
+  left=$(missing; missing_from_npm)
+  if [ -n "$left" ]; then
+    echo "systems: could not install:" $left >&2
+    exit 1
+  fi
   echo "systems: all packages are installed"
   exit 0
-fi
+}
+
+wanted=$(missing; missing_from_npm)
+[ -n "$wanted" ] || finish
 if ! command -v apt-get >/dev/null 2>&1; then
   echo "systems: apt-get was not found; install these packages another way:" $wanted >&2
   exit 2
@@ -69,6 +97,8 @@ if [ "$(id -u)" != 0 ]; then
   echo "hint: run sudo make systems" >&2
   exit 2
 fi
+
+[ -n "$(missing)" ] || finish
 
 # Debian starts the services that it installs unless this file forbids it. An existing file is left unchanged.
 policy=/usr/sbin/policy-rc.d
@@ -98,9 +128,4 @@ if [ -d /run/systemd/system ]; then
   done
 fi
 
-left=$(missing)
-if [ -n "$left" ]; then
-  echo "systems: could not install:" $left >&2
-  exit 1
-fi
-echo "systems: all packages are installed"
+finish

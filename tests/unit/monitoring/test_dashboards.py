@@ -1,4 +1,7 @@
-"""The dashboards' structure; that their queries bring something is tests/e2e/test_monitoring.py's to show."""
+"""The rules for dashboards that Grafana's schema cannot express, such as unique IDs and panels that do not overlap.
+
+tests/contract/programs/test_grafana_schema.py checks the schema, and tests/e2e/test_monitoring.py runs the queries.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +18,6 @@ from outlast.plugins.monitoring.grafana.export import dashboard_json, write_all
 from outlast.plugins.monitoring.grafana.model import Dashboard
 
 UNITS = {"short", "bytes", "s", "ops", "cps", "Bps", "percentunit"}
-FIELDS = {
-    "datasource", "description", "fieldConfig", "gridPos", "id", "options", "repeatDirection", "targets", "title",
-    "transformations", "transparent", "type",
-}  # fmt: skip
 
 
 @pytest.mark.parametrize("board", DASHBOARDS, ids=lambda board: board.file)
@@ -31,7 +30,7 @@ def test_the_shipped_json_is_what_the_catalogue_says(board: Dashboard) -> None:
 
 
 @pytest.mark.parametrize("board", DASHBOARDS, ids=lambda board: board.file)
-def test_every_dashboard_is_whole(board: Dashboard) -> None:
+def test_every_dashboard_has_unique_names_and_uses_the_chosen_data_source(board: Dashboard) -> None:
     document = json.loads(dashboard_json(board.file))
     assert (document["title"], document["uid"]) == (board.title, board.uid)
     assert re.fullmatch(r"[a-z0-9-]{1,40}", document["uid"])
@@ -51,16 +50,16 @@ def test_every_dashboard_is_whole(board: Dashboard) -> None:
         check_panel(panel)
     check_places(document["panels"])
     annotations = document["annotations"]["list"]
-    assert [one["name"] for one in annotations] == ["Faults", "Failovers"]
-    assert all(one["expr"] and one["datasource"]["uid"] == "${datasource}" for one in annotations)
+    assert [annotation["name"] for annotation in annotations] == ["Faults", "Failovers"]
+    for annotation in annotations:
+        assert annotation["expr"]
+        assert annotation["datasource"]["uid"] == "${datasource}"
 
 
 def check_panel(panel: dict[str, Any]) -> None:
     if panel["type"] == "row":
         assert panel["gridPos"]["w"] == 24
         return
-    assert set(panel) <= FIELDS, set(panel) - FIELDS
-    assert panel["type"] in {"timeseries", "stat", "state-timeline", "table"}
     assert panel["description"].endswith((".", "…")), panel["title"]
     assert panel["fieldConfig"]["defaults"]["unit"] in UNITS
     letters = [target["refId"] for target in panel["targets"]]
