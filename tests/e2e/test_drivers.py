@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from pathlib import Path
 
 import pytest
 from program import outlast
-from skips import needs, require
+from skips import cannot, needs, require
 
 from outlast.errors import UnavailableError
 from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
 from outlast.plugins.postgres.workloads.drivers.toolchains import toolchain
 
 pytestmark = pytest.mark.lab
+
+DEBIAN_GO = Path("/usr/lib/go/bin/go")
 
 
 @pytest.fixture(autouse=True)
@@ -24,14 +28,39 @@ def toolchains() -> None:
         require(error.message)
 
 
-def test_programs_in_four_languages_store_their_orders(tmp_path: Path) -> None:
-    """Go takes long to compile, and is left to the next test."""
-    only = sorted(f"{name}-hardened" for name in ("pgjdbc", "node-pg", "asyncpg", "libpq"))
+def assert_all_store_their_orders(tmp_path: Path, *drivers: str) -> None:
+    """Run a drill without faults. A driver that is left out because it cannot be built fails the assertion."""
+    only = sorted(drivers)
     drill = tmp_path / "drill.yaml"
     drill.write_text(f"workload: {{drivers: {{clients: 1, only: {only}}}}}\nduration: 1s\n")
-    done = outlast("drill", str(drill), "--system", "streaming", "--json", timeout_s=280)
+    done = outlast("drill", str(drill), "--system", "streaming", "--json", timeout_s=580)
     checks = {check["name"]: check for check in done.json["checks"]}
-    assert checks["exactly_once"]["summary"].startswith("4 of 4 driver configurations stored"), done.out
+    expected = f"{len(only)} of {len(only)} driver configurations stored"
+    assert checks["exactly_once"]["summary"].startswith(expected), done.out
+
+
+def test_programs_in_java_javascript_python_and_c_store_their_orders(tmp_path: Path) -> None:
+    assert_all_store_their_orders(
+        tmp_path, "pgjdbc-hardened", "node-pg-hardened", "asyncpg-hardened", "libpq-hardened"
+    )
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("compiler", ["debian", "first-on-path"])
+def test_go_programs_build_without_downloads_and_store_their_orders(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, compiler: str
+) -> None:
+    if compiler == "debian":
+        require(None if DEBIAN_GO.exists() else "Debian's Go is not installed (apt install golang-go)")
+        monkeypatch.setenv("PATH", str(DEBIAN_GO.parent), prepend=os.pathsep)
+        monkeypatch.delenv("GOROOT", raising=False)
+    elif Path(str(shutil.which("go"))).resolve() == DEBIAN_GO.resolve():
+        cannot("the Go on PATH is Debian's")
+    # These settings ask for modules and for another toolchain, and make every download fail.
+    monkeypatch.setenv("GO111MODULE", "on")
+    monkeypatch.setenv("GOTOOLCHAIN", "go1.21.0")
+    monkeypatch.setenv("GOPROXY", "off")
+    assert_all_store_their_orders(tmp_path, "pgx-hardened", "go-pq-documented")
 
 
 @pytest.mark.slow

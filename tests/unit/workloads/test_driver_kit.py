@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import os
+from pathlib import Path
+
 import pytest
 
 from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
-from outlast.plugins.postgres.workloads.drivers.toolchains import toolchain
+from outlast.plugins.postgres.workloads.drivers.toolchains import build, toolchain
 from outlast.plugins.postgres.workloads.drivers.workload import chosen_setups
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
+
+GO_DRIVERS = [driver for driver in KIT if driver.language == "Go"]
 
 
 def test_set_ups_are_chosen_by_driver_or_by_name() -> None:
@@ -35,6 +40,38 @@ def test_a_missing_toolchain_says_how_to_install_it(monkeypatch: pytest.MonkeyPa
     for driver in (driver for driver in KIT if driver.language != "Python"):
         with pytest.raises(UnavailableError, match=rf"is not installed \({driver.install}\)"):
             toolchain(driver)
+
+
+@pytest.fixture
+def go_stub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Install a go command that counts its builds in the build cache, and writes the count as the program."""
+    stub = tmp_path / "go"
+    stub.write_text(
+        "#!/bin/sh\n"
+        'if [ "$1" = env ]; then echo go1.26.0; exit; fi\n'
+        'mkdir -p "$GOCACHE" && echo >>"$GOCACHE/builds" && wc -l <"$GOCACHE/builds" >orders\n'
+    )
+    stub.chmod(0o755)
+    for driver in GO_DRIVERS:
+        (tmp_path / "src" / driver.libraries[0]).mkdir(parents=True)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.setenv("GOPATH", str(tmp_path))
+    monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
+    return stub
+
+
+@pytest.mark.usefixtures("go_stub")
+def test_go_programs_share_a_build_cache() -> None:
+    directories = [build(driver)[1] for driver in GO_DRIVERS]
+    assert [int((directory / "orders").read_text()) for directory in directories] == [1, 2]
+
+
+def test_a_go_program_is_built_again_after_go_is_upgraded(go_stub: Path) -> None:
+    _, before = build(GO_DRIVERS[0])
+    go_stub.write_text(go_stub.read_text().replace("go1.26.0", "go1.27.0"))
+    tools, after = build(GO_DRIVERS[0])
+    assert after != before
+    assert tools.version.endswith("go1.27.0")
 
 
 def test_every_program_marks_the_lines_that_the_scorecard_shows() -> None:

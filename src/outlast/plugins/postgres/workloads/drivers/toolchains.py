@@ -50,7 +50,8 @@ def toolchain(driver: Driver) -> Toolchain:
 def build(driver: Driver) -> tuple[Toolchain, Path]:
     """Return a driver's toolchain and the folder of its program, which is compiled once and then cached.
 
-    Raises UnavailableError when the toolchain is missing or cannot compile it. Takes seconds the first time.
+    Raises UnavailableError when the toolchain is missing or cannot compile it. The first build of a Go program can
+    take more than a minute.
     """
     tools = toolchain(driver)
     sources = {name: (PROGRAMS / name).read_bytes() for name in driver.sources}
@@ -63,9 +64,7 @@ def build(driver: Driver) -> tuple[Toolchain, Path]:
             for name, source in sources.items():
                 (new / name).write_bytes(source)
             if tools.compile:
-                _output(
-                    ("env", f"GOCACHE={scratch}/go", *tools.compile), f"compiling {driver.sources[0]}", new
-                )
+                _output(tools.compile, f"compiling {driver.sources[0]}", new)
             with contextlib.suppress(OSError):  # another process was faster
                 new.rename(folder)
     return tools, folder
@@ -105,9 +104,19 @@ def _go(driver: Driver) -> Toolchain:
     if found.is_relative_to(debian):
         with contextlib.suppress(UnavailableError):
             version = _output(("dpkg-query", "-Wf", "${Version}", driver.install.split()[-1]), "dpkg-query")
-    offline = ("GO111MODULE=off", "CGO_ENABLED=0", f"GOPATH={os.pathsep.join(map(str, roots))}")
-    compile_ = ("env", *offline, go, "build", "-o", "orders", *driver.sources)
-    return Toolchain(f"{library} {version}", ("./orders",), compile_)
+    environment = (
+        # Without modules, Go downloads neither libraries nor another toolchain.
+        "GO111MODULE=off",
+        "CGO_ENABLED=0",
+        f"GOPATH={os.pathsep.join(map(str, roots))}",
+        # Since 1.20, Go compiles its standard library on first use, which is most of the work. With a lasting
+        # cache it does so once for all programs, and a build that timed out continues where it stopped.
+        f"GOCACHE={cache_folder() / 'go-build'}",
+    )
+    # Go's own version matters too, because database/sql decides when to retry.
+    go_version = _output(("env", *environment, go, "env", "GOVERSION"), "go env")
+    compile_ = ("env", *environment, go, "build", "-o", "orders", *driver.sources)
+    return Toolchain(f"{library} {version}, {go_version}", ("./orders",), compile_)
 
 
 def _node(driver: Driver) -> Toolchain:
