@@ -74,31 +74,36 @@ missing_from_npm() {
 is_there() { [ "$(dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null)" = "ii " ]; }
 missing() { for package in $(packages); do is_there "$package" || echo "$package"; done; }
 
+require_root() {
+  [ "$(id -u)" != 0 ] || return 0
+  echo "systems: installing these packages requires root:" "$@" >&2
+  echo "hint: run sudo make systems" >&2
+  exit 2
+}
+
 # Install the npm packages, report the result and exit. This comes last, because apt may have to provide npm.
+# The arguments are the Debian packages that are still missing.
 finish() {
-  [ -z "$(missing_from_npm)" ] || install_from_npm
-  left=$(missing; missing_from_npm)
-  if [ -n "$left" ]; then
-    echo "systems: could not install:" $left >&2
+  if [ -n "$(missing_from_npm)" ]; then
+    require_root $(missing_from_npm)
+    install_from_npm
+  fi
+  set -- "$@" $(missing_from_npm)
+  if [ $# != 0 ]; then
+    echo "systems: could not install:" "$@" >&2
     exit 1
   fi
   echo "systems: all packages are installed"
   exit 0
 }
 
-wanted=$(missing; missing_from_npm)
+wanted=$(missing)
 [ -n "$wanted" ] || finish
 if ! command -v apt-get >/dev/null 2>&1; then
   echo "systems: apt-get was not found; install these packages another way:" $wanted >&2
   exit 2
 fi
-if [ "$(id -u)" != 0 ]; then
-  echo "systems: installing these packages requires root:" $wanted >&2
-  echo "hint: run sudo make systems" >&2
-  exit 2
-fi
-
-[ -n "$(missing)" ] || finish
+require_root $wanted
 
 # Debian starts the services that it installs unless this file forbids it. An existing file is left unchanged.
 policy=/usr/sbin/policy-rc.d
@@ -128,4 +133,4 @@ if [ -d /run/systemd/system ]; then
   done
 fi
 
-finish
+finish $(missing)
