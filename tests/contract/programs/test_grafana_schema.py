@@ -81,6 +81,8 @@ def changed_dashboard(change: Change) -> str:
     if change.panel_type:
         panels = [panel for panel in document["panels"] if panel["type"] == change.panel_type]
         parent = next((panel for panel in panels if "options" in panel), panels[0])
+    # The other panels would only make the compiler slower.
+    document["panels"] = [parent] if change.panel_type else []
     *steps, key = change.path.split(".")
     for step in steps:
         parent = parent[int(step) if isinstance(parent, list) else step]
@@ -107,7 +109,14 @@ def schema_errors(dashboards: Mapping[str, str], directory: Path) -> dict[str, s
         # The JSON starts on the first line, so an error's line number is also its line in the JSON file.
         source = f'export const dashboard: import("./dashboard").DashboardJson = {text};'
         (directory / f"{name}.ts").write_text(source)
-    options = {"strict": True, "noEmit": True, "module": "preserve", "lib": ["es2020"], "types": []}
+    options = {
+        "strict": True,
+        "noEmit": True,
+        "module": "preserve",
+        "lib": ["es2020"],
+        "types": [],
+        "skipLibCheck": True,
+    }
     (directory / "tsconfig.json").write_text(json.dumps({"compilerOptions": options}))
     compiled = subprocess.run(
         ["node", "node_modules/typescript/bin/tsc", "--pretty", "false"],
