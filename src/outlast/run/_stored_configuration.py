@@ -28,7 +28,8 @@ def store_configuration(cluster: Cluster, folder: Path) -> None:
         service = service_of(cluster, member.name)
         for path in _files(host.folder, patterns_of(service[1] if service else cluster)):
             relative = path.relative_to(host.folder)
-            # A deeper path is a program's private layout, with hidden directories and the lab's own path in it.
+            # For a deeper path, only the file name is kept. Such a path is the program's private layout, and
+            # may contain hidden directories and the lab's own path.
             copy = (
                 folder / _CONFIG_FOLDER / member.name / (relative if len(relative.parts) <= 2 else path.name)
             )
@@ -52,14 +53,18 @@ def _files(folder: Path, patterns: Sequence[str]) -> list[Path]:
 
 
 def known_secrets(cluster: Cluster) -> list[str]:
-    """Return a cluster's secrets. One that equals a user name is left out: hiding the name would reveal it."""
+    """Return a cluster's secrets.
+
+    A secret that equals a user name is left out, because redacting the name would reveal that it is also the
+    secret.
+    """
     passwords = cluster.credentials.passwords
     stated = secrets_in(to_document(cluster.spec) | {"differences": None})
     return [secret for secret in (*passwords.values(), *stated) if secret and secret not in passwords]
 
 
 def without_secrets(document: RunDocument) -> RunDocument:
-    """Return a run's document as it may be stored and shown."""
+    """Return the run's document with the secrets in its cluster and drill redacted."""
     differences = {key: value for key, value in document.cluster.items() if key == "differences"}
     return replace(
         document, cluster=redacted_value(document.cluster) | differences, drill=redacted_value(document.drill)

@@ -12,7 +12,7 @@ from outlast.systems.base import OutageModel
 from outlast.systems.registry import system
 
 TIMEOUTS_EXCEED_LIMIT: Final = "timeouts-exceed-limit"
-"""The cause follows from the settings alone, so no log rule replaces it."""
+"""The ID of this cause. It follows from the settings alone, so log rules never replace it."""
 
 
 def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Cause:

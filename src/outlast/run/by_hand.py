@@ -1,4 +1,4 @@
-"""``drill by-hand``: the load runs, somebody else breaks something, and the run finds out when."""
+"""``drill by-hand``: the user breaks the cluster while the workload runs, and Outlast detects when that happened."""
 
 from __future__ import annotations
 
@@ -19,13 +19,20 @@ from outlast.systems.base import Cluster
 BY_HAND: Final = "by-hand"
 POLL_S: Final = 0.1
 SILENCE_S: Final = 2.0
-"""A node or the load that is silent for this long is broken, not merely slow."""
+"""A node that does not respond, or a workload that gets no acknowledgement, for this long counts as broken."""
 STEADY_S: Final = 10.0
 """The run ends when the cluster has been healthy again for this long."""
 
 
 def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
-    """Return the drill; its duration is the longest that it waits. overrides: of --set. Raises ConfigError."""
+    """Return the by-hand drill. Its duration is the longest time that it waits.
+
+    Args:
+        overrides: The ``key=value`` arguments of ``--set``.
+
+    Raises:
+        ConfigError: An override is invalid or adds a timeline.
+    """
     document: dict[str, JSON] = {
         "name": BY_HAND,
         "title": "Break the cluster manually while the workload runs",
@@ -41,7 +48,12 @@ def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
 
 
 class Bystander:
-    """Takes the place of a nemesis and only watches. records: one, from the first sign of trouble to the last."""
+    """Takes the place of the nemesis, but injects nothing and only watches for a failure.
+
+    Attributes:
+        records: A single fault record, which spans from the first sign of failure until the cluster is
+            healthy again.
+    """
 
     late_s = 0.0
 
@@ -56,11 +68,11 @@ class Bystander:
         self.records: list[FaultRecord] = []
 
     def begin(self, start_ns: int) -> None:
-        """Note that the load has been running since start_ns, monotonic."""
+        """Record the monotonic time at which the workload started."""
         self._start_ns = start_ns
 
     async def run(self, end_ns: int) -> None:
-        """Watch until something broke and has been healthy again for STEADY_S, at most until end_ns."""
+        """Watch until the cluster has failed and then been healthy for ``STEADY_S``, or until ``end_ns``."""
         self._say("the workload is running: break something now, then restore it")
         while now_ns() < end_ns:
             await asyncio.sleep(POLL_S)
@@ -73,7 +85,8 @@ class Bystander:
                     return
             elif signs:
                 at_ns, target, words = min(signs)
-                # An outage counts from the fault on, so the fault must not be dated after the last acknowledgement.
+                # Downtime is counted from the fault, so the fault must not be dated after the last
+                # acknowledgement.
                 at_ns = max(self._start_ns, min([at_ns, *self._load.last_acks().values()]))
                 self.records.append(FaultRecord("by_hand", (target,), at_ns, at_ns, at_ns, None, True, words))
                 self._say(f"at {seconds_between(self._start_ns, at_ns):.1f} s: {words}")
@@ -86,7 +99,11 @@ class Bystander:
             )
 
     def _signs(self) -> list[tuple[int, str, str]]:
-        """Return what is wrong or has changed: when all was last well (monotonic ns), where, and what."""
+        """Return the current signs of a failure or a role change.
+
+        Each sign is a tuple of the monotonic time at which all was last well, the affected node or "clients",
+        and a description.
+        """
         signs, now = [], now_ns()
         for seen in self._observer.latest():
             well_ns = self._answered_ns.get(seen.node, self._start_ns)

@@ -44,7 +44,7 @@ def _files_of(system: str) -> tuple[CauseFile, ...]:
 
 @cache
 def rules_of(system: str) -> tuple[CauseRule, ...]:
-    """Return a system's rules in the order in which they are tried; none for a system that is not installed."""
+    """Return a system's log rules in the order in which they are tried, or () if it is not installed."""
     files = _files_of(system)
     remedies = ChainMap(*(dict(file.remedies) for file in files))
     changes = ChainMap(*(dict(file.changes) for file in files))
@@ -57,7 +57,7 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
 
 
 def diagnostician_for(document: RunDocument) -> Diagnostician:
-    """Return what names the causes of a run's findings."""
+    """Return a diagnostician that uses the run's log rules and settings to name the causes of its findings."""
     system = _logging_system(document.system, document.notes)
     settings, is_complete = _settings(document)
     noted = document.notes.get(_RULE_SETTINGS)
@@ -83,7 +83,8 @@ def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
     )
     settings |= _flattened(dict(counts))
     if document.system not in SYSTEMS or traits_of(document.system).runs_user_files:
-        # Of such a cluster only these were read, and "off" also stands for an unknown synchronous mode.
+        # For such a cluster, only these settings are known. The value "off" is dropped, because it is also
+        # what an unknown synchronous mode is stored as.
         known = ("sync", "count.nodes", *(["count.dcs"] if document.system in SYSTEMS else []))
         return {name: settings[name] for name in known if settings.get(name, "off") != "off"}, False
     try:
@@ -104,9 +105,13 @@ def logged_lines(
     waits: Sequence[Said] = (),
     notes: Mapping[str, JSON] | None = None,
 ) -> tuple[Said, ...]:
-    """Return the lines that a run's history keeps, from start_ns until now: the recovery is part of the run.
+    """Return the log lines to store in a run's history, with secrets redacted.
 
-    notes: those of the run, which may name another system's log rules.
+    The lines span from ``start_ns`` until now, because the recovery is part of the run.
+
+    Args:
+        waits: Lines from ``ProcessWatch``, which are merged with the log lines.
+        notes: The run's notes, which may select the log rules of another system.
     """
     system = _logging_system(cluster.spec.system, notes or {})
     rules = [*rules_of(system), CauseRule("steps", (), "", tuple(_steps_of(system).values()))]
@@ -119,7 +124,7 @@ def logged_lines(
 def explained_again(
     stored: Mapping[str, JSON], history: History, document: RunDocument
 ) -> Mapping[str, JSON]:
-    """Return a stored finding that cannot be judged again with its cause by today's rules."""
+    """Apply the current log rules to a stored finding whose check cannot be repeated, and update its cause."""
     result = CheckResult.from_document(stored)
     if result.cause is not None and result.cause.rule == TIMEOUTS_EXCEED_LIMIT:
         return stored
@@ -159,7 +164,11 @@ def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
 
 
 def _data(path: Path) -> object:
-    """Every run reads the shipped rules, so they get libyaml, which is eight times as fast but reads YAML 1.1."""
+    """Parse a rule file.
+
+    Every run reads the built-in rules, so they are parsed with libyaml. It is eight times as fast, but
+    implements YAML 1.1, so it is not used for other files.
+    """
     import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
     if yaml.__with_libyaml__ and path.is_relative_to(Path(__file__).parents[1]):
@@ -168,7 +177,10 @@ def _data(path: Path) -> object:
 
 
 def _read(path: Path) -> CauseFile:
-    """Return a file's rules. A broken file is skipped with a warning: rules explain a verdict and never change it."""
+    """Return the rules in a file.
+
+    An invalid file is skipped with a warning, because rules only explain a verdict and never change it.
+    """
     try:
         return TypeAdapter(CauseFile).validate_python(_data(path))
     except ConfigError as error:
@@ -181,7 +193,7 @@ def _read(path: Path) -> CauseFile:
 
 
 def _flattened(settings: Mapping[str, JSON], prefix: str = "") -> Iterator[tuple[str, str]]:
-    """Yield each setting's dotted name and its value in lower case; a switch is ``on`` or ``off``."""
+    """Yield each setting's dotted name and its value in lower case. Booleans become ``on`` or ``off``."""
     for name, value in settings.items():
         if isinstance(value, dict):
             yield from _flattened(value, f"{prefix}{name}.")

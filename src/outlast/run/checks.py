@@ -1,4 +1,4 @@
-"""Chooses the checks of a drill from those that plugins declare, and refuses what cannot be judged."""
+"""Selects a drill's checks from those that plugins declare, and rejects limits that cannot be checked."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _traits(workload: Workload) -> WorkloadTraits:
 
 
 def can_judge(limit: str, workload: Workload) -> bool:
-    """Whether a drill with this workload can be held to a limit."""
+    """Return whether this limit can be checked in a drill that runs this workload."""
     return any(
         (check.per is Per.DRILL and _applies(check, [workload]))
         or check.name in workload.checkers
@@ -70,7 +70,7 @@ def can_judge(limit: str, workload: Workload) -> bool:
 
 
 def not_installed(drill: DrillSpec) -> list[str]:
-    """Return the drill's workloads that no plugin offers, and likewise the checks that its other workloads list."""
+    """Return the drill's workloads that no plugin provides, and the missing checks of its other workloads."""
     offered = {check.name for check in DECLARED.values() if check.make}
     known = [name for name in drill.workload if name in WORKLOADS]
     return [
@@ -80,7 +80,7 @@ def not_installed(drill: DrillSpec) -> list[str]:
 
 
 def validate_checks(drill: DrillSpec) -> None:
-    """Raise ConfigError for a limit that does not exist or cannot be judged, and for workloads that do not mix."""
+    """Raise ConfigError if a limit is unknown or cannot be checked, or a workload is missing or cannot be combined."""
     file = f"drill {drill.name}"
     for name in drill.checks:
         if name not in LIMITS:
@@ -115,17 +115,18 @@ def validate_checks(drill: DrillSpec) -> None:
 
 
 def missing_checker_extra(drill: DrillSpec) -> MissingExtraError | None:
-    """Return the error for a drill whose checkers need an extra that is not installed; None for any other."""
+    """Return an error if the drill's checkers need an extra that is not installed, or else None."""
     extras = (DECLARED[name].extra for workload in drill.workload for name in WORKLOADS[workload].checkers)
     return next(filter(None, (missing(extra) for extra in extras if extra)), None)
 
 
 def make_checkers(terms: Terms) -> tuple[Checker, ...]:
-    """Return the checkers of a drill: one for each limit, however many workloads it applies to.
+    """Return a drill's checkers. A limit that applies to several workloads gets one combined checker.
 
-    Limits that the drill does not state have their defaults; that of the outage is the timing model's.
+    Limits that the drill does not set have their default values. The default downtime limit comes from the
+    system's timing model.
     """
-    from outlast.checkers.combined import Combined  # here: validating a drill needs no checker
+    from outlast.checkers.combined import Combined  # imported late, because validation does not need it
     from outlast.checkers.fault_effects import FaultEffects
 
     parts: dict[tuple[str, str, str], dict[str, Checker]] = {}
@@ -141,14 +142,17 @@ def make_checkers(terms: Terms) -> tuple[Checker, ...]:
 
 
 def applied_limits(drill: DrillSpec) -> dict[str, Limit | None]:
-    """Return the limits that a drill is held to, stated or by default. None: the system's timing model decides."""
+    """Return the limits that apply to a drill, including the defaults.
+
+    A value of None means that the system's timing model determines the limit.
+    """
     terms = Terms(drill, 0.0, 0, {})
     applied = {check.key for check, _ in _chosen(terms)} | drill.checks.keys()
     return {name: terms.limit(name) for name in LIMITS if name in applied}
 
 
 def measured_availability(drill: DrillSpec, history: History) -> float | None:
-    """Return the figure that the limit ``availability`` judges, stated or not; None where there is none."""
+    """Return the run's availability, even if the drill sets no limit on it, or None if it cannot be measured."""
     from outlast.history.op import NEVER
 
     asked = replace(drill, checks={**drill.checks, "availability": 0})
@@ -158,7 +162,10 @@ def measured_availability(drill: DrillSpec, history: History) -> float | None:
 
 
 def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, WorkloadTraits]]:
-    """Yield the checks of a drill in order, each with its workload, which is blank for a check of the whole drill."""
+    """Yield a drill's checks in order, each with the traits of its workload.
+
+    The traits are empty for a check that applies to the drill as a whole.
+    """
     for name in terms.drill.workload:
         workload = _traits(WORKLOADS[name])
         yield from ((check, workload) for check in _of_workload(terms, workload))
@@ -170,12 +177,12 @@ def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, WorkloadTraits]]:
 
 
 def _applies(check: CheckDefinition, workloads: Sequence[Workload]) -> bool:
-    """Whether a check of the whole drill has anything to judge: it has not if every workload rules it out."""
+    """Return whether a drill-wide check applies. It does not if every workload excludes its limit."""
     return not workloads or any(check.key not in getattr(one, "unjudged_limits", ()) for one in workloads)
 
 
 def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefinition]:
-    """Yield the checks that a workload lists, then those that the drill's stated limits add."""
+    """Yield the checks that a workload lists, then those that the drill's explicit limits add."""
     drill = terms.drill
     if not workload.has_unique_writes and not _shares_history(workload.name):
         yield DECLARED["acknowledged"]  # its checkers would pass a history in which nothing happened
@@ -196,7 +203,7 @@ def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefini
 
 
 def _superseded(terms: Terms) -> dict[str, str]:
-    """Return the limits that cannot be judged because the drill deletes rows, each with the check that replaces it."""
+    """Map each limit that cannot be checked because the drill deletes rows to the check that replaces it."""
     return {
         check.key: check.after_mistake
         for check in (DECLARED.values() if terms.deletes_rows else ())
@@ -205,12 +212,12 @@ def _superseded(terms: Terms) -> dict[str, str]:
 
 
 def _shares_history(workload: str) -> bool:
-    """Whether the checkers of a workload look at its own ops alone."""
+    """Return whether a workload can share a history with others, because its checkers read only its operations."""
     return all(DECLARED[name].own_ops for name in WORKLOADS[workload].checkers)
 
 
 def __getattr__(name: str) -> Any:
-    """Give ``CHECKS`` as it was released: the name and the limit of each check."""
+    """Provide the released name ``CHECKS``, which lists the name and the limit of each check."""
     if name != "CHECKS":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return tuple(SimpleNamespace(name=check.name, limit=check.key) for check in DECLARED.values())

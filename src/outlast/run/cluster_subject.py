@@ -1,4 +1,4 @@
-"""A cluster as the subject of a run: observed, published, recovered, read back and judged."""
+"""The subject of a run on a cluster: observes it, publishes live status, waits for recovery and checks it."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ SEEN_TIMEOUT_S: Final = 3.0
 
 
 class ClusterSubject(Subject):
-    """One run on a cluster that is up. Its driver may use the public attributes.
+    """One run on a running cluster. The run's driver may use the public attributes.
 
     Attributes:
         watch: Measures how overloaded this machine is.
-        fault_late_s: How late the latest fault was injected. The driver sets it.
+        fault_late_s: The longest delay with which a fault was injected. The driver sets it.
     """
 
     def __init__(
@@ -70,7 +70,7 @@ class ClusterSubject(Subject):
         )
 
     async def run(self, driver: RunDriver) -> RunResult:
-        """Go through the loop while the live feed is published. Raises what ``run_loop`` raises."""
+        """Execute ``run_loop`` while publishing the live feed. Its exceptions propagate."""
         async with self._feed.publishing():
             try:
                 result = await run_loop(self, driver, self.request.say)
@@ -83,16 +83,16 @@ class ClusterSubject(Subject):
         return result
 
     def is_stored_if_interrupted(self) -> bool:
-        """Return True where logs were copied from elsewhere: the copies may be all that is left of them."""
+        """Return True if the cluster's logs are collected from elsewhere, where they may not be kept."""
         return isinstance(self.cluster, CollectsLogs)
 
     def held(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Hold the drill's restrictions on the operator, and the faults that it never heals."""
+        """Return a context that enforces the drill's operator restrictions and keeps its permanent faults active."""
         return self.permanent.held()
 
     @contextlib.asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
-        """Wait until the cluster is healthy, and observe it for a with block."""
+        """Wait until the cluster is healthy, then observe it until the block ends."""
         self.request.say("waiting for a healthy cluster")
         async with self.watch.running():
             settle_s = self.prepared.drill.settle_s
@@ -112,19 +112,17 @@ class ClusterSubject(Subject):
         await within_limits(self.cluster, self.folder / RECORDINGS, work)
 
     def load_began(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:
-        """Publish that."""
         self._feed.begin(start_ns, faults)
 
     def load_ended(self, end_ns: int) -> None:
-        """Publish that."""
         self._feed.end(end_ns)
 
     async def recover(
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
-        """Wait until every node is back, and has been observed to be."""
+        """Wait until every node has rejoined, and briefly until the observer has recorded that too."""
         self.request.say("waiting for all nodes to rejoin")
-        self.cluster = lookup.reload(self.cluster)  # a node may have been added, or removed, under load
+        self.cluster = lookup.reload(self.cluster)  # a node may have been added or removed during the run
         self.observer.look_closely()
         timeout_s = timeout_s or unscaled(self.prepared.drill.recovery_s)
         faults = await self._with_left_down(faults)
@@ -134,7 +132,10 @@ class ClusterSubject(Subject):
         return rejoin_s, trouble
 
     async def _with_left_down(self, faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
-        """Mark the targets that wait for an operator, unless the drill acts as one or limits the time to rejoin."""
+        """Set ``left_down`` on each fault to those of its targets that are waiting for an operator.
+
+        Nothing is marked if the drill has operator actions of its own or limits the time to rejoin.
+        """
         drill, awaits_operator = self.prepared.drill, getattr(self.cluster, "_awaits_operator", None)
         if awaits_operator is None or "rejoin_s" in drill.checks or any(one.action for one in drill.timeline):
             return tuple(faults)
@@ -145,7 +146,7 @@ class ClusterSubject(Subject):
         return tuple(replace(fault, left_down=tuple(sorted(down & set(fault.targets)))) for fault in faults)
 
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
-        """Read everything back, judge the history and store the run."""
+        """Do the final read, check the history and store the run."""
         record = replace(
             record,
             faults=await self._with_left_down(record.faults),
@@ -160,7 +161,7 @@ class ClusterSubject(Subject):
             return await conclude(self.cluster, self.prepared, self.request, self.start, record, more)
 
     async def store_error(self, record: RunRecord, error: Exception) -> Finding:
-        """Store the recordings, observations and logs, with a finding on the error."""
+        """Store the recordings, observations and logs, together with a finding that describes the error."""
         cluster, drill, request = self.cluster, self.prepared.drill, self.request
         what = Unjudged(
             *(drill.name, drill.title, cluster.spec, request.seed, request.replay),

@@ -1,4 +1,4 @@
-"""Turns the logs and events that a cluster has collected into notes of a run, which its reports show."""
+"""Converts the logs and events that a cluster collected into run notes, which reports display."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs
 
 LINES_MAX: Final = 300
-"""Of each node."""
+"""The maximum number of log lines that the notes keep for each node."""
 EVENTS_MAX: Final = 300
 EVENTS_FILE: Final = "events.log"
 
@@ -25,7 +25,10 @@ EVENTS_FILE: Final = "events.log"
 async def collect_logs(
     cluster: Cluster, folder: Path, start_ns: int, faults: Sequence[FaultRecord]
 ) -> dict[str, JSON]:
-    """Return a run's notes on logs and events, and write the events to its folder. {} for a cluster without them."""
+    """Return the run notes with a cluster's logs and events, and write the events to the run's directory.
+
+    The result is empty if the cluster does not implement ``CollectsLogs``.
+    """
     if not isinstance(cluster, CollectsLogs):
         return {}
     collected = await cluster.collect_logs(start_ns)
@@ -53,7 +56,10 @@ async def collect_logs(
 
 
 def _around_faults(found: Sequence[Said], most: int, faults: Sequence[FaultRecord]) -> list[Said]:
-    """Return the lines nearest to the start or the healing of a fault, in time order. Without faults, the last."""
+    """Return the ``most`` lines that are nearest to the start or the healing of a fault, in time order.
+
+    If there are no faults, return the last lines.
+    """
     moments_ns = [at_ns for fault in faults for at_ns in (fault.started_ns, fault.healing_ns) if at_ns]
     moments_ns = moments_ns or [found[-1].at_ns]
     nearest = sorted(found, key=lambda one: min(abs(one.at_ns - at_ns) for at_ns in moments_ns))

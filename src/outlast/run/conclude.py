@@ -1,8 +1,9 @@
-"""The end of a run, whatever drove it: recovery, the final read, the checks, the store.
+"""The last steps of every run: recovery, the final read, the checks and storage.
 
-    record ─▶ recovered ─▶ read back ─▶ judged ─▶ stored
+    record ─▶ recover ─▶ final read ─▶ check ─▶ store
 
-A drill and a soak end alike, so that both are checked and reported again alike.
+Drills and soaks share these steps, so stored runs of both kinds can be checked and reported again in the same
+way.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ CHECK_TIMEOUT_S: Final = 120.0
 
 @dataclass(frozen=True, slots=True)
 class RunResult:
-    """A run that has ended: what is stored of it, and where."""
+    """A finished run: its history, its document, and the directory in which they are stored."""
 
     history: History
     document: RunDocument
@@ -80,17 +81,22 @@ class RunResult:
 
     @property
     def verdict(self) -> Verdict:
-        """The run's verdict."""
         return Verdict(self.document.verdict)
 
     def report(self) -> RunReport:
-        """Return the run as reports show it. O(ops)."""
+        """Build the run's report. The cost is linear in the number of operations."""
         return run_report(self.history, self.document, self.folder)
 
 
 @dataclass(frozen=True, slots=True)
 class RunStart:
-    """Where and when a run began. began_ns: monotonic; started: wall time."""
+    """Where and when a run began.
+
+    Attributes:
+        folder: The directory in which the run is stored.
+        began_ns: The monotonic start time.
+        started: The wall-clock start time.
+    """
 
     folder: Path
     began_ns: int
@@ -98,17 +104,24 @@ class RunStart:
 
     @classmethod
     def now(cls, folder: Path) -> RunStart:
-        """Return the start of a run that begins now and is stored in folder."""
         return cls(folder, now_ns(), timestamp())
 
 
 @dataclass(frozen=True, slots=True)
 class RunRecord:
-    """What was done to a cluster and seen of it until the load had stopped and it was given time to recover.
+    """What was done to a cluster and observed on it, from the start of a run until the end of its recovery.
 
-    start_ns, end_ns: of the load, monotonic. complete: whether it ran as long as it should. rejoin_s, trouble: as
-    ``recover`` returns them. routed: the first worker of each workload. lateness: of the tool itself.
-    waits: what PostgreSQL's processes were seen to wait for.
+    Attributes:
+        start_ns: The monotonic time at which the workload started.
+        end_ns: The monotonic time at which the workload ended.
+        complete: Whether the workload ran to its end, without an error or an interruption.
+        rejoin_s: The seconds from the last healing until the cluster was healthy, as ``recover`` returns
+            them.
+        trouble: Why the cluster did not recover, or "".
+        routed: The configuration of each workload's first worker.
+        lateness: Outlast's own delays.
+        waits: What PostgreSQL's processes were observed to wait for.
+        probes: The process numbers of the pinned clients.
     """
 
     faults: tuple[FaultRecord, ...]
@@ -127,7 +140,7 @@ class RunRecord:
 
 
 More = Callable[[History], tuple[list[Finding], dict[str, JSON]]]
-"""From a run's history to findings and notes beyond those of its drill."""
+"""A function that derives extra findings and notes from a run's history, in addition to the drill's own."""
 
 
 async def conclude(
@@ -138,7 +151,7 @@ async def conclude(
     record: RunRecord,
     more: More | None = None,
 ) -> RunResult:
-    """Read everything back, judge the history, and store the run in start.folder."""
+    """Do the final read, check the history, and store the run in ``start.folder``."""
     drill, say = prepared.drill, request.say
     prepared = prepared_again(prepared, cluster)
     say("reading the data back")
@@ -210,7 +223,7 @@ async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dic
 
 
 def _upgraded_from(prepared: PreparedDrill, cluster: Cluster) -> dict[str, str]:
-    """Return the entry of a run's versions for the PostgreSQL that it began with, if the drill changed that."""
+    """Return a versions entry with the initial PostgreSQL version if the drill changed it, or else {}."""
     before = postgres_version(prepared.spec)
     return {UPGRADED_FROM: before} if before and before != postgres_version(cluster.spec) else {}
 
@@ -218,7 +231,12 @@ def _upgraded_from(prepared: PreparedDrill, cluster: Cluster) -> dict[str, str]:
 async def judge_and_store(
     history: History, document: RunDocument, checkers: Sequence[Checker], start: RunStart, *more: More | None
 ) -> RunResult:
-    """Run the checkers on a history and store both in start.folder. document: without its findings and verdict."""
+    """Run the checkers on a history, and store the run in ``start.folder``.
+
+    Args:
+        document: The run's document, still without findings and a verdict.
+        more: Sources of extra findings and notes.
+    """
     document = without_secrets(document)
     findings = [
         await asyncio.to_thread(run_checker, checker, history, scaled(CHECK_TIMEOUT_S))
@@ -243,8 +261,12 @@ async def judge_and_store(
 
 
 def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
-    """Return the findings with their causes, those invalid that our own slowness may have made, and what else it has
-    spoilt. Overload never excuses a finding whose cause it cannot produce."""
+    """Add a cause to each finding, and adjust the verdicts for the conditions of the run.
+
+    The conditions are fast-forward, faults that could not be healed, overload of this machine, and what the
+    lab lacks. Overload never invalidates a finding whose cause it cannot produce. If the machine did not keep
+    up with the plan, a finding that reports this is appended.
+    """
     requested = document.drill.get(FAST_FORWARD) is True
     findings = with_fast_forward([*map(_directed, findings)], history, requested=requested)
     findings = [unless_unhealed(finding, history) for finding in findings]
@@ -262,7 +284,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
 
 
 def _directed(finding: Finding) -> Finding:
-    """Return a finding with the direction that its limit declares, so that its margin has the right sign."""
+    """Set ``at_least`` on a finding whose limit is a lower bound, so that its margin has the right sign."""
     limit = definition_of(finding.name).limit
     return replace(finding, at_least=True) if limit and limit.at_least and finding.limit else finding
 
@@ -274,16 +296,17 @@ def judge_again(
     deadline: int | None = None,
     warn: Callable[[str], None] = lambda _: None,
 ) -> RunDocument:
-    """Return the document of a stored run with its findings made again from its history.
+    """Check a stored run's history again, and return its document with the new findings and verdict.
 
     Args:
-        history: The run's.
-        document: The run's. It keeps the findings that cannot be made again.
-        drill: Whose checks judge it.
-        deadline: Monotonic ns, for all checkers together. Without one, each has CHECK_TIMEOUT_S.
-        warn: Is given a line for each workload or check that is no longer installed.
+        history: The run's history.
+        document: The run's document. Findings that cannot be recomputed from the history are kept.
+        drill: The drill whose checks are applied.
+        deadline: The monotonic time in ns by which all checkers must finish. Without it, each checker gets
+            ``CHECK_TIMEOUT_S``.
+        warn: Receives a warning about workloads or checks that are no longer installed.
     """
-    if document.notes.get("model_s") is None:  # it ended before it could be checked
+    if document.notes.get("model_s") is None:  # the run ended before it could be checked
         return document
     if lacking := not_installed(drill):
         warn(
@@ -294,7 +317,7 @@ def judge_again(
         warn(f"the check for {name} is not installed; showing its stored result")
     drill = replace(drill, checks={name: limit for name, limit in drill.checks.items() if name in LIMITS})
     model_s = float(str(document.notes.get("model_s")))
-    relink_s = float(str(document.notes.get("relink_s", 0.0)))  # runs of older versions have none
+    relink_s = float(str(document.notes.get("relink_s", 0.0)))  # older releases did not store it
     ranks: Mapping[str, int] = {}
     if drill.checks.get("by_priority", False):
         ranks = priorities(stored_nodes(document.cluster, f"the cluster of {document.name}"))
@@ -310,7 +333,7 @@ def judge_again(
     findings = [_run_until(checker, history, deadline) for checker in checkers]
     findings += unjudged_limits(drill.checks, [finding.name for finding in findings])
     findings = _in_context(findings, history, document)
-    # What only the live cluster could tell is kept as it was found.
+    # Findings that needed the running cluster cannot be recomputed, so their stored results are kept.
     made = {finding.name for finding in findings}
     kept = [
         explained_again(finding, history, document)
@@ -337,8 +360,11 @@ def _run_until(checker: Checker, history: History, deadline: int | None) -> Find
 
 
 def _rejoin_s(history: History, record: RunRecord) -> float | None:
-    """Return the seconds from the last healing to a whole cluster: as they were observed from the healing on, else as
-    they were when the load had ended, which is no earlier."""
+    """Return the seconds from the last healing until the cluster was healthy.
+
+    The observations cover the time from the healing onward, whereas ``record.rejoin_s`` is measured only
+    after the workload has ended. The smaller of the two is used.
+    """
     observed = whole_again_s(history)
     if record.rejoin_s is None or observed is None:
         return record.rejoin_s
@@ -348,11 +374,16 @@ def _rejoin_s(history: History, record: RunRecord) -> float | None:
 async def recover(
     cluster: Cluster, timeout_s: float, faults: Sequence[FaultRecord]
 ) -> tuple[float | None, str]:
-    """Wait until the cluster is whole; returns the seconds from the last healing to its end, and what is missing.
+    """Start whatever is stopped, and wait until the cluster is healthy.
 
-    First every host starts what belongs on it and does not run, as a machine does that boots: a watchdog may have
-    reset one, and nothing else restarts what a fault has killed, even by way of another. That is the operator
-    action ``start``. Members with a fault that is never healed are left as they are, and are not waited for.
+    First, every host that is powered on starts those of its programs that are not running, as a machine does
+    when it boots. This is the operator action ``start``. It is needed because a watchdog may have reset a
+    host, and because nothing else restarts a program that a fault killed, directly or indirectly. Members
+    with a permanent fault are neither started nor waited for.
+
+    Returns:
+        The seconds from the last healing until the cluster was healthy, and what is still wrong, or "". The
+        time is None if no fault was healed or the cluster did not recover.
     """
     healed_ns, excused_members = last_healing_ns(faults), excused_nodes(faults)
     try:
@@ -369,7 +400,7 @@ async def recover(
 async def _read(
     cluster: Cluster, drill: DrillSpec, record: RunRecord, folder: Path
 ) -> tuple[FinalRead | None, str]:
-    """Return the final read, and what is wrong with the cluster: "" when nothing is."""
+    """Return the final read, or None if it failed, and what is wrong with the cluster, or ""."""
     try:
         final = await final_reader(
             cluster,

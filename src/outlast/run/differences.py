@@ -17,7 +17,7 @@ from outlast.workloads import WORKLOADS
 
 
 def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDifference]:
-    """Return the differences of a run, program by program. Of an attached cluster, only the clients' are known."""
+    """Return a run's differences, program by program. For an attached cluster, only the clients' are known."""
     rendered = rendered_cluster(cluster.spec, cluster.lab.hosts)
     for workload in prepared.drill.workloads():
         rendered += WORKLOADS[workload.name].client_settings(cluster, workload, prepared.route)
@@ -25,12 +25,16 @@ def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDiffer
 
 
 def all_differences(rendered: Iterable[RenderedSettings]) -> list[SettingDifference]:
-    """Return the differences of several programs; those that two services of one kind share come once."""
+    """Return the differences of several programs, without the duplicates that two services of one kind produce."""
     return list(dict.fromkeys(found for settings in rendered for found in settings.differences()))
 
 
 def rendered_cluster(spec: ClusterSpec, running: Collection[str]) -> list[RenderedSettings]:
-    """Return what a lab tells each of its programs. running: the members that have a host."""
+    """Return the settings that a lab gives to each of its programs.
+
+    Args:
+        running: The names of the members that have a host. Other services are left out.
+    """
     rendered = list(system(spec.system).rendered_settings(spec))
     for service in spec.services:
         rendered += SERVICES[service.kind].rendered_settings(spec, service) if service.name in running else []

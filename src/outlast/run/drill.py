@@ -1,4 +1,4 @@
-"""Drives a drill through the run loop with its timeline, a user's test, or a user who breaks things by hand."""
+"""Runs a drill in the run loop. The faults come from its timeline, from a user's test, or from manual action."""
 
 from __future__ import annotations
 
@@ -50,15 +50,16 @@ async def run_drill(
     injector: Callable[[str], Fault] = fault,
     nemesis: ManualNemesis | None = None,
 ) -> RunResult:
-    """Run a drill on a cluster that is up, and store it in a new folder of the request's.
+    """Run a drill on a running cluster, and store it in a new directory that the request creates.
 
     Args:
-        injector: Finds a fault by name; tests break one on purpose.
-        nemesis: A caller who injects instead of the timeline, and ends the load within the drill's duration. It also
-            provides the operator for a system without a manager.
+        injector: Looks up a fault by name. Tests use it to supply a deliberately broken fault.
+        nemesis: Lets the caller inject faults in place of the timeline, and end the workload within the
+            drill's duration. The caller then also provides the operator for a system without a manager.
 
     Raises:
-        ClusterError: The cluster is not healthy to begin with, or the load gets no acknowledgement. See ``run_loop``.
+        ClusterError: The cluster is not healthy at the start, or the workload gets no acknowledgement. See
+            ``run_loop``.
     """
     folder = request.new_folder(prepared.drill.name)
     subject = ClusterSubject(cluster, prepared, request, folder, Observer(cluster))
@@ -76,7 +77,7 @@ async def run_drill(
 
 STEP_DOWN_NS: Final = NS_PER_S
 OUTLAST_S: Final = 2.0
-"""How much longer than the longest outage that is allowed a load waits for the end of one."""
+"""How long the workload waits for an outage to end after the outage has exceeded its limit."""
 ACK_POLL_S: Final = 0.05
 _HOLD_MARGIN_S: Final = 5.0
 
@@ -88,12 +89,17 @@ async def outlast_outage(
     usual_s: float,
     watch: OwnWatch | None = None,
 ) -> None:
-    """Have a load go on until its writes are acknowledged again, or for longer than any outage may last.
+    """Keep the workload running until its writes are acknowledged again, or until the outage exceeds its limit.
 
-    An acknowledgement counts that comes a while after the last healing: an old primary that is healed may still give
-    one before it steps down. usual_s: what the system promises, for an outage that is measured without a limit. Where
-    none is measured there is nothing to wait for. watch: on an overloaded machine the wait is longer by what overload
-    can explain, since an outage that never ends is a failure.
+    Only acknowledgements that arrive at least ``STEP_DOWN_NS`` after the last healing count, because a healed
+    former primary may still acknowledge writes before it steps down. If no checker measures downtime, this
+    returns at once.
+
+    Args:
+        usual_s: The downtime that the system's timing model allows. It is used for an outage checker that has
+            no limit.
+        watch: Extends the wait on an overloaded machine by the delay that overload can explain. Without the
+            extension, the outage would be recorded as never ending, which is a failure.
     """
     outages = [one for outer in checkers for one in innermost(outer) if isinstance(one, Outage)]
     limits = [usual_s if checker.limit is None else checker.limit for checker in outages]
@@ -103,7 +109,8 @@ async def outlast_outage(
         return
     wanted_ns = max(healed) + STEP_DOWN_NS
     acks = load.last_acks()
-    # An outage that is longer than it may be needs no end. The limit is the database's: no pace makes it longer.
+    # Once an outage exceeds its limit, there is no need to wait for its end. The limit applies to the
+    # database, so it is not scaled for a slow machine.
     since_ns = min(acks.values(), default=0)
     if any(checker.per_fault for checker in outages):
         since_ns = max(since_ns, *healed)
@@ -121,7 +128,7 @@ async def outlast_outage(
 
 
 class _DrillDriver(RunDriver):
-    """Starts a drill's workloads, and lets its nemesis run."""
+    """Starts a drill's workloads and runs its nemesis."""
 
     def __init__(
         self, subject: ClusterSubject, manual: ManualNemesis | None, injector: Callable[[str], Fault]
@@ -129,7 +136,7 @@ class _DrillDriver(RunDriver):
         self._subject = subject
         self._drill = subject.prepared.drill
         self._say = subject.request.say
-        self._acts: list[JSON] = []  # of the operator, where a system has no manager
+        self._acts: list[JSON] = []  # the operator's actions, on a system without a manager
         self._resources = ResourceWatch(subject.cluster)
         self._processes = ProcessWatch(subject.cluster)
         self._injector = injector
@@ -178,7 +185,10 @@ class _DrillDriver(RunDriver):
         )
 
     async def _programs_recovered(self, fault: FaultRecord) -> None:
-        """Wait for the user's programs after a failover: a host that returns would reset the connections that hang."""
+        """After a failover, wait for a limited time until the user's programs get acknowledgements again.
+
+        This delays the healing, because a host that comes back would reset the connections that are hanging.
+        """
         load, failover_ns = self._subject.load, now_ns()
         outages = (one for outer in self._subject.prepared.checkers for one in innermost(outer))
         limit_s = max((one.limit or 0 for one in outages if isinstance(one, Outage)), default=0)
@@ -201,7 +211,7 @@ class _DrillDriver(RunDriver):
     def _nemesis_for(
         self, manual: ManualNemesis | None, injector: Callable[[str], Fault]
     ) -> Nemesis | ManualNemesis | Bystander:
-        """Return whoever injects the faults: the caller, the user by hand, or the drill's timeline."""
+        """Return the nemesis for the source of the faults: the caller, manual action, or the drill's timeline."""
         subject = self._subject
         cluster, plan, observer = subject.cluster, subject.prepared.plan, subject.observer
         if manual is not None:
@@ -228,7 +238,7 @@ class _DrillDriver(RunDriver):
                 await nemesis.run(self._end_ns)
 
     def _sampled(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Return what samples the members' resources, where a check needs them."""
+        """Return a context that samples the members' resource usage, if a check needs the samples."""
         if any(isinstance(checker, Growth) for checker in self._subject.prepared.checkers):
             return self._resources.running(self._subject.load, self._drill.duration_s)
         return contextlib.nullcontext()

@@ -1,6 +1,7 @@
-"""A load on the user's own cluster, reached only through a client protocol that a plugin offers.
+"""Runs a workload on the user's own cluster, which is reached only through a plugin's client protocol.
 
-No fault is injected. What the clients saw is recorded as in a lab, read back at the end, judged and stored.
+No fault is injected. The operations are recorded as they are in a lab. At the end, the data is read back, and
+the history is checked and stored.
 """
 
 from __future__ import annotations
@@ -47,12 +48,12 @@ POLL_S: Final = 0.05
 
 @dataclass(frozen=True, slots=True)
 class ExternalEndpoint:
-    """Where the load goes.
+    """The endpoint that receives the workload.
 
     Attributes:
         addresses: ``host:port,host:port``.
-        protocol: One of PROTOCOLS.
-        target: A topic or a prefix of keys; "" for a new one.
+        protocol: One of ``PROTOCOLS``.
+        target: A topic or a key prefix. If it is "", a new name is generated.
         client_config: The path of a file with the client's TLS and SASL settings.
     """
 
@@ -65,10 +66,13 @@ class ExternalEndpoint:
 async def load_external(
     endpoint: ExternalEndpoint, load: WorkloadSpec, duration_s: float, request: RunRequest
 ) -> RunResult:
-    """Drive a load for duration_s, read it back, judge and store it in a folder that is made once the cluster answered.
+    """Run a workload for ``duration_s``, then read the data back, check the history and store the run.
 
-    Raises ConfigError for what cannot be loaded so and for a target that is not empty, ClusterError when the cluster
-    is not reached, acknowledges nothing in time, or cannot be read back at all.
+    The run's directory is created only after the cluster has responded.
+
+    Raises:
+        ConfigError: The workload does not support the protocol or its options, or the target is not empty.
+        ClusterError: The cluster is unreachable, acknowledges nothing in time, or cannot be read back at all.
     """
     config = _config(endpoint, load, request.seed)
     began_ns, started = now_ns(), timestamp()
@@ -96,7 +100,7 @@ async def load_external(
 
 
 class _EndpointSubject(Subject):
-    """A cluster that cannot be observed, only read back through its clients' protocol."""
+    """A cluster that cannot be observed. Its data can only be read back through the client protocol."""
 
     def __init__(
         self, config: WorkerConfig, drill: DrillSpec, document: RunDocument, start: RunStart, say: Progress
@@ -109,7 +113,7 @@ class _EndpointSubject(Subject):
         self._say = say
 
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
-        end_ns = now_ns()  # the operations that were open at the end have completed since
+        end_ns = now_ns()  # later than record.end_ns, to include operations that were then in flight
         self._say("reading the data back")
         final = await ExternalFinalRead(self._config).read()
         self._say("checking the history")
@@ -226,14 +230,15 @@ def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> Worker
     if factory.check_config is None:
         able = dict.fromkeys(kind for (_, kind), other in spoken().items() if other.check_config)
         raise ConfigError(f"is supported only with the {' or '.join(able)} protocol", key="--client-config")
-    factory.check_config(endpoint.client_config)  # a mistake in it is reported here, not by a worker
-    # TLS and SASL take five more round trips a connection.
+    factory.check_config(endpoint.client_config)  # report errors in the file here, not in a worker
+    # TLS and SASL add five round trips to each connection.
     return replace(config, client_config=endpoint.client_config, connect_timeout_s=scaled(CONNECT_TIMEOUT_S))
 
 
 async def _reach(config: WorkerConfig) -> None:
     try:
-        # The last client is never a member of a group, which would wait for it until its session ended.
+        # The last client never joins a consumer group. A group would wait for this short-lived client until
+        # its session expired.
         client = client_for(config, config.clients - 1)
     except ConfigError as error:
         raise ConfigError(

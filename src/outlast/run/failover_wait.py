@@ -12,9 +12,9 @@ from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import HasPrimary
 
 POLL_S: Final = 0.5
-"""It decides only when to heal: the outage is measured by the clients."""
+"""The polling interval. It affects only when the fault is healed, because the clients measure the downtime."""
 ASK_EVERY_S: Final = 5.0
-"""How often the cluster is asked although no other primary was observed: the observer does not know added nodes."""
+"""How often the cluster is queried even if no new primary was observed. The observer does not see added nodes."""
 
 Observed = Callable[[], Sequence[NodeObservation]]
 """Returns the latest observation of each node."""
@@ -23,9 +23,12 @@ Observed = Callable[[], Sequence[NodeObservation]]
 async def new_primary(
     cluster: HasPrimary, old: Collection[str], deadline: int, observed: Observed | None = None
 ) -> str | None:
-    """Return the primary once it is none of old; None at the deadline, in monotonic ns.
+    """Wait until a node that is not in ``old`` is the primary and return it, or return None at the deadline.
 
-    observed: saves the logins for as long as it shows that no other node is a primary.
+    Args:
+        deadline: A monotonic time in ns.
+        observed: Returns the latest observations. While they show no new primary, the cluster is queried only
+            every ``ASK_EVERY_S``, which saves logins.
     """
     ask_ns = 0
     async with keeping_probes():

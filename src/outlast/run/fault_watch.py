@@ -1,4 +1,4 @@
-"""Probes a fault for as long as it should hold, to find out when and why it really ended."""
+"""Probes a fault while it is meant to be active, to find out when and why it actually ended."""
 
 from __future__ import annotations
 
@@ -18,13 +18,20 @@ from outlast.systems.safety import GuardsFaults
 
 PROBE_MAX_S: Final = 1.0
 PROBE_SHARE: Final = 0.1
-"""Probes are this share of the fault's age apart: a restart by a supervisor comes early, or not at all."""
+"""The interval between probes, as a fraction of the fault's age.
+
+Probes can become less frequent, because a supervisor restarts a process either early or not at all.
+"""
 PROBE_TIMEOUT_S: Final = 5.0
 _LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.CABLE, Mechanism.SQL})
 
 
 async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGenerator[tuple[str, End], None]:
-    """Yield each target with the end of the fault on it, once that is seen. A leak must be seen twice in a row."""
+    """Yield each target and how the fault ended on it, as soon as a probe detects the end.
+
+    A leak is reported only after two consecutive probes have found the fault ended, and is dated at the
+    first.
+    """
     began_ns = now_ns()
     left = list(injection.targets)
     suspected: dict[str, End] = {}
@@ -32,7 +39,7 @@ async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGen
         for target in list(left):
             end = await _probe(fault, cluster, replace(injection, targets=(target,)))
             if (task := asyncio.current_task()) and task.cancelling():
-                raise asyncio.CancelledError  # a client library swallowed it; the fault is being healed
+                raise asyncio.CancelledError  # a client library swallowed the cancellation
             first = suspected.pop(target, None)
             if end is None:
                 continue
@@ -53,15 +60,18 @@ async def _probe(fault: Fault, cluster: Cluster, injection: Injection) -> End | 
         async with asyncio.timeout(scaled(PROBE_TIMEOUT_S)):
             return await fault.ended(cluster, injection)
     except (OutlastError, OSError):
-        return None  # a target that cannot be asked shows no end
+        return None  # a failed probe does not show that the fault ended
 
 
 async def explained(
     fault: Fault, cluster: Cluster, record: FaultRecord, records: Sequence[FaultRecord], target: str, end: End
 ) -> End:
-    """Return an end with its time and its real cause: what another step or a watchdog did is not a leak."""
+    """Return ``end`` with its time filled in and its cause corrected.
+
+    A fault that another step or a watchdog reset ended is not reported as a leak.
+    """
     from outlast.checkers.availability.rejoin import (
-        WIRES,  # here: it imports numpy, which `inject` does without
+        WIRES,  # imported late, because its module loads numpy, which `inject` does not need
     )
 
     if end.ending is Ending.COMPLETED and record.ending != Ending.HUNG:
@@ -70,7 +80,7 @@ async def explained(
     end = replace(end, at_ns=end.at_ns or now_ns())
     if end.ending is Ending.COMPLETED:
         return end
-    # Network rules neither end another fault nor are ended by one.
+    # A network fault neither interrupts another fault nor is interrupted by one.
     others = [other for other in records if not other.fault.startswith(WIRES)]
     if not record.fault.startswith(WIRES) and (step := interruption(record, (target,), others)):
         return replace(end, ending=Ending.INTERRUPTED, evidence=f"{end.evidence} after {step}")
@@ -81,7 +91,7 @@ async def explained(
 
 
 def interruption(record: FaultRecord, targets: Sequence[str], records: Sequence[FaultRecord]) -> str:
-    """Name the latest other step that hit one of the targets, or was healed there, since a fault began; "" if none."""
+    """Describe the latest injection or healing of another fault on these targets since this one began, or return ""."""
     steps = [
         (at_ns, what)
         for other in records
@@ -96,6 +106,6 @@ def interruption(record: FaultRecord, targets: Sequence[str], records: Sequence[
 
 
 async def was_reset(cluster: Cluster, target: str, since_ns: int) -> bool:
-    """Whether a host was powered off or rebooted since then, as a watchdog or fencing does."""
+    """Return whether a host is off, or has rebooted since ``since_ns``. A watchdog or fencing can cause both."""
     host = cluster.lab.hosts[target]
     return not host.is_on or (await booted_ns(host) or 0) > since_ns

@@ -1,4 +1,7 @@
-"""The final read: what survived a run, and whether every node holds the same. The workloads do the reading."""
+"""The final read, which shows what data survived a run and whether all nodes hold the same data.
+
+The workloads do the reading. This module calls them and merges their results.
+"""
 
 from __future__ import annotations
 
@@ -24,15 +27,18 @@ _RESTORABLE: Final = "restorable"
 
 @dataclass(frozen=True, slots=True)
 class FinalReader:
-    """Reads back everything that a run has left behind."""
+    """Reads back all the data that a run wrote."""
 
     load: FinishedLoad
 
     async def read(self) -> FinalRead:
-        """Read everything, once the faults are healed and the writers have stopped.
+        """Read all the data. Call this after the faults are healed and the writers have stopped.
 
-        Each node is compared once it has all that was committed by then. A node that does not catch up in time is
-        reported as missing. Raises ClusterError if nothing can be read.
+        Each node is compared after it has caught up with everything that was committed. A node that does not
+        catch up in time is reported as missing.
+
+        Raises:
+            ClusterError: Nothing can be read.
         """
         load = self.load
         groups: dict[Callable[[FinishedLoad], Awaitable[FinalRead]], list[Workload]] = {}
@@ -55,7 +61,12 @@ def final_reader(
     recovered: bool,
     excused: Collection[str] = (),
 ) -> FinalReader:
-    """Return the reader of a drill's writes. routed: the first worker of each workload. See ``FinishedLoad``."""
+    """Return the reader for a drill's writes.
+
+    Args:
+        routed: The configuration of each workload's first worker. ``FinishedLoad`` describes the other
+            arguments.
+    """
     workloads = [WORKLOADS[name] for name in drill.workload]
     return FinalReader(FinishedLoad(cluster, workloads, routed, folder, recovered, excused))
 

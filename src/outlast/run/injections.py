@@ -1,7 +1,8 @@
-"""The one injector: it aims a fault, records it, proves its effect, probes it while it lasts, and heals it.
+"""The life cycle of an injected fault: resolve its targets, record it, verify its effect, probe it, and heal it.
 
-Every injection is written into the lab's folder before it is made, and recorded before its effect is known. What could
-not be injected or healed is recorded too. The caller decides when: a timeline, a test, a suite's check or a command.
+Every injection is written to the journal in the lab's directory before it is made, and is recorded before its
+effect is known. Failures to inject or heal are recorded too. The timing is up to the caller, which is a
+timeline, a test, a suite's check or a command.
 """
 
 from __future__ import annotations
@@ -29,9 +30,9 @@ from outlast.systems.safety import adapted
 POLL_S: Final = 0.1
 HEAL_TIMEOUT_S: Final = 60.0
 EFFECT_TIMEOUT_S: Final = 2.0
-"""How long a fault may take to show: a process that got SIGKILL is still listed until the kernel gets to it."""
+"""How long a fault may need to take effect. For example, a process is still listed briefly after SIGKILL."""
 PROOF_GRACE_S: Final = 4.0
-"""How long the end of a run waits for the probe of an effect: one probe logs in to every server."""
+"""How long the end of a run waits for a fault's effect to be verified. One probe logs in to every server."""
 OPERATION_GRACE_S: Final = 30.0
 """How long the end of a run waits for an operation that the manager is still working on."""
 
@@ -41,13 +42,17 @@ INJECTING: Final = "the run ended before the fault was fully injected"
 _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
 )
-"""Healing these starts what belongs on the target, and powers it on first."""
+"""Healing a fault with one of these mechanisms powers the target on and then starts its programs."""
 OPERATIONS: Final = frozenset({"switchover", "failover", "restart"})
 
 
 @dataclass(slots=True)
 class OpenInjection:
-    """An injection that is not healed yet. place: of its record; it stays valid after the healing."""
+    """An injection that has not been healed yet.
+
+    Attributes:
+        place: The index of its record in ``Injections.records``. It stays valid after the healing.
+    """
 
     fault: Fault
     entry: journal.Entry
@@ -56,11 +61,10 @@ class OpenInjection:
     watch: asyncio.Task[None] | None = None
     skipping: asyncio.Task[None] | None = None
     is_due: bool = False
-    """Its healing has been asked for."""
+    """Whether healing has been requested."""
 
     @property
     def injection(self) -> Injection:
-        """What was injected."""
         return self.entry.injection
 
 
@@ -70,10 +74,10 @@ class Injections:
     Args:
         start_ns: The monotonic time that progress messages count from.
         say: Receives progress messages.
-        probes: Whether to probe each fault until it is healed, to record when and why it really ended.
+        probes: Whether to probe each fault until it is healed, to record when and why it actually ended.
 
     Attributes:
-        records: One for each injection, in order.
+        records: One record for each injection, in order.
     """
 
     def __init__(
@@ -94,10 +98,10 @@ class Injections:
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
-        """How late the latest fault was, of those whose target was there at its time."""
+        """The longest delay of an injection past its planned time, excluding those that waited for a target."""
 
     def begin(self, start_ns: int) -> None:
-        """Start the records anew, with those of the injections that are still open."""
+        """Set the start time, and discard all records except those of injections that are still open."""
         self.start_ns = start_ns
         kept = [self.records[opened.place] for opened in self._open]
         for place, opened in enumerate(self._open):
@@ -114,15 +118,17 @@ class Injections:
         planned_ns: int = 0,
         deadline: int = 0,
     ) -> OpenInjection:
-        """Inject a fault, and return once its effect was probed. Its record says whether it took effect.
+        """Inject a fault, and return after its effect has been probed. Its record shows whether it took effect.
 
         Args:
-            on: A target such as ``primary``, resolved when the fault is due, or the names of hosts.
-            planned_ns: When to inject, monotonic; by default now.
-            deadline: Until when to wait for a target, monotonic ns; by default it does not wait.
+            on: A target such as ``primary``, which is resolved to hosts now, or the names of hosts.
+            planned_ns: The monotonic time at which to inject. The default is now.
+            deadline: The monotonic time in ns until which to wait for the target to exist. The default is not
+                to wait.
 
         Raises:
-            OutlastError: The fault or its target failed. That is recorded as well.
+            OutlastError: The target could not be resolved or the injection failed. The failure is recorded
+                too.
         """
         kind, started = adapted(kind, self._cluster), now_ns()
         planned_ns, aim = planned_ns or started, (on,) if isinstance(on, str) else on
@@ -157,7 +163,7 @@ class Injections:
             raise
         assert opened is not None
         self._open.append(opened)
-        # Until its effect was probed, nobody knows: a probe that the end of the run cuts short proves nothing.
+        # The effect stays unknown until a probe finishes, and the end of the run may cancel that probe.
         self._update(opened, at_ns=now_ns(), evidence=NOT_LOOKED_FOR)
         self._say(f"injected {kind.name} on {', '.join(opened.injection.targets)}")
         proof = asyncio.create_task(self._prove(opened))
@@ -167,7 +173,7 @@ class Injections:
         return opened
 
     def record(self, opened: OpenInjection) -> FaultRecord:
-        """Return the record of an injection as it stands now."""
+        """Return the current record of an injection."""
         return self.records[opened.place]
 
     def require_healed(self) -> None:
@@ -179,7 +185,10 @@ class Injections:
             )
 
     async def fast_forward(self, opened: OpenInjection) -> list[DetectionSkip]:
-        """Skip the detection of the nodes that an injection is proved to have powered off, and record that."""
+        """Skip the time that the cluster needs to detect the powered-off nodes, and record what was skipped.
+
+        Nothing is skipped unless the fault is verified to have taken effect and is not due to be healed.
+        """
         if self.records[opened.place].effective is not True or opened.is_due:
             return []
 
@@ -191,13 +200,14 @@ class Injections:
                 self._say("; ".join(map(str, skips)))
 
         skips: list[DetectionSkip] = []
-        # Never cut short: a lease that was revoked and not recorded would let a flattered outage be judged.
+        # This must not be cancelled. If a lease were revoked without a record, the artificially short
+        # downtime would be checked as if it were real.
         opened.skipping = asyncio.create_task(skip())
         await asyncio.shield(opened.skipping)
         return skips
 
     async def finish_proofs(self) -> None:
-        """Wait for the operations and the probes of effects that are under way: cut short, they would spoil the run."""
+        """Wait for the manager operations and effect probes in progress. Cancelling them would spoil the run."""
         if self._operations:
             await asyncio.wait(self._operations, timeout=scaled(OPERATION_GRACE_S))
             self._is_out_of_patience = True
@@ -205,9 +215,9 @@ class Injections:
             await asyncio.wait(self._proofs, timeout=scaled(PROOF_GRACE_S))
 
     async def try_heal(self, opened: OpenInjection) -> bool:
-        """Heal it and return True, or return False if that must wait for its server or its host to be back.
+        """Try to heal an injection. Return False if the healing must wait for a server or a host to come back.
 
-        A host that another fault keeps powered off stays off; the other targets are healed now.
+        A host that another fault keeps powered off stays off. The other targets are healed now.
         """
         opened.is_due = True
         off = self._kept_off(opened) if opened.healing is None else set()
@@ -217,12 +227,12 @@ class Injections:
             self._stop_watching(opened)
             with contextlib.suppress(
                 OutlastError, OSError
-            ):  # the healing of all targets repeats it, and reports
+            ):  # the later healing of all targets retries this and reports errors
                 await journal.heal(opened.fault, self._cluster, replace(opened.injection, targets=others))
         return False
 
     async def heal(self, opened: OpenInjection) -> None:
-        """Heal once, however often it is asked for; wait for a server that the healing needs."""
+        """Heal an injection, waiting for a server if the healing needs one. Repeated calls heal it only once."""
         opened.is_due = True
         deadline = scaled_deadline_ns(journal.SERVER_TIMEOUT_S)
         while True:
@@ -231,7 +241,7 @@ class Injections:
             await asyncio.sleep(journal.RETRY_S)
 
     async def heal_all(self) -> None:
-        """Heal every open injection, the newest first; last those that need a server which was away."""
+        """Heal every open injection, newest first. Those that need an unavailable server are retried at the end."""
         due = list(reversed(self._open))
         for opened in due:
             opened.is_due = True
@@ -240,7 +250,7 @@ class Injections:
         await asyncio.gather(*map(self._heal_last, waiting))
 
     async def _heal_last(self, opened: OpenInjection) -> None:
-        """Heal a fault whose server was still away after all other faults had been healed."""
+        """Heal a fault whose server was unavailable during the first pass of ``heal_all``."""
         await self.heal(opened)
 
     def _update(self, opened: OpenInjection, **changes: Any) -> FaultRecord:
@@ -248,7 +258,7 @@ class Injections:
         return record
 
     def _begin_record(self, kind: Fault, entry: journal.Entry, planned: FaultRecord) -> OpenInjection:
-        """Record a fault as it begins to act, which may take long: a reboot, a switchover."""
+        """Record a fault when its injection starts, because a reboot or a switchover can take a long time."""
         now, injection = now_ns(), entry.injection
         record = replace(
             planned, targets=injection.targets, started_ns=now, at_ns=now, details=injection.details
@@ -270,8 +280,12 @@ class Injections:
     def _record_failure(
         self, opened: OpenInjection | None, planned: FaultRecord, error: OutlastError
     ) -> None:
-        """Record an injection that raised. opened: None if it had not begun to act."""
-        # Nothing of it stays, unless it could not be healed.
+        """Record an injection that raised an error.
+
+        Args:
+            opened: None if the error came before the injection started.
+        """
+        # A failed injection leaves nothing behind, unless it could not be healed.
         changes: dict[str, Any] = {
             "effective": False,
             "healed_ns": now_ns(),
@@ -285,17 +299,21 @@ class Injections:
             self._update(opened, **changes)
 
     def _keep_unhealed(self, opened: OpenInjection | None) -> None:
-        """Keep an injection open that failed half-way and could not be healed at once, for another attempt."""
+        """Keep a partial injection open if it could not be healed at once, so that the healing is retried later."""
         if opened is not None and opened.entry.path.exists() and opened not in self._open:
             self._open.append(opened)
 
     def _record_cut_off(self, opened: OpenInjection) -> None:
-        """Record an injection that the end of the run cancelled. The journal has healed it if its entry is gone."""
+        """Record an injection that the end of the run cancelled. If its journal entry is gone, it has been healed."""
         if not (self._is_out_of_patience and self._record_hang(opened, "the run ended first")):
             self._update(opened, effective=False, healed_ns=None if opened.entry.path.exists() else now_ns())
 
     def _record_hang(self, opened: OpenInjection, reason: str) -> bool:
-        """Record that the manager did not finish an operation; False for other faults, and if a later step hit it."""
+        """Record that the manager did not finish an operation, and return True.
+
+        Return False without recording anything if the fault is not a manager operation, or if a later step
+        affected its targets.
+        """
         record = self.records[opened.place]
         later = [other for other in self.records if other.started_ns >= record.started_ns]
         if not _is_operation(opened.fault) or interruption(record, record.targets, later):
@@ -314,8 +332,10 @@ class Injections:
         return True
 
     async def _targets(self, on: str, rng: random.Random, deadline: int) -> tuple[tuple[str, ...], bool]:
-        """Return the targets, once there are any (during a failover there is no primary for a while), and whether they
-        had to be waited for."""
+        """Resolve the targets, and return them together with whether it was necessary to wait for them.
+
+        A target may not exist for a while. For example, there is no primary during a failover.
+        """
         had_to_wait = False
         while True:
             try:
@@ -334,7 +354,7 @@ class Injections:
                 effect = await opened.fault.effective(self._cluster, opened.injection)
             except (OutlastError, OSError) as error:
                 effect = Effect(None, f"cannot probe the fault's effect: {str(error) or 'no response'}")
-            # After each probe, since the run may end before the fault has shown.
+            # Update the record after each probe, because the run may end before the fault takes effect.
             details = {**opened.injection.details, **effect.measured}
             record = self._update(opened, effective=effect.bit, evidence=effect.words, details=details)
             if effect.bit or once or now_ns() > deadline:
@@ -350,7 +370,11 @@ class Injections:
             self._start_watching(opened, replace(opened.injection, details=details))
 
     async def _await_shutdown(self, opened: OpenInjection) -> None:
-        """A clean shutdown can be slow, so probe until it is healed or another fault hits one of its hosts."""
+        """Probe the effect of ``process_stop`` again, because a clean shutdown can be slow.
+
+        ``_prove`` schedules this repeatedly, until the process has stopped, the fault is healed, or a later
+        fault affects one of the same hosts.
+        """
         await asyncio.sleep(opened.fault.probe_s)
         if not any(
             set(one.targets) & set(opened.injection.targets) for one in self.records[opened.place + 1 :]
@@ -392,7 +416,7 @@ class Injections:
             opened.watch.cancel()
 
     def _kept_off(self, opened: OpenInjection) -> set[str]:
-        """Return the targets that this healing would power on although another fault is to keep them off."""
+        """Return the targets that this healing would power on although another fault must keep them off."""
         if opened.fault.mechanism not in _POWERS_ON or not opened.fault.heal_powers_on:
             return set()
         return {
@@ -406,7 +430,11 @@ class Injections:
         }
 
     async def _attempt(self, opened: OpenInjection, *, may_wait: bool) -> bool:
-        """Heal it, to the end even if the caller is cancelled. Return False if it has to wait for its server."""
+        """Make one attempt to heal, which continues even if the caller is cancelled.
+
+        Return False if the healing has to wait for a server. True does not imply success: a failure is noted
+        in the record.
+        """
         if opened.healing is None:
             opened.healing = asyncio.create_task(self._heal_now(opened, may_wait=may_wait))
         await asyncio.shield(opened.healing)
@@ -441,5 +469,5 @@ class Injections:
 
 
 def _is_operation(kind: Fault) -> bool:
-    """Whether it is a request to the manager, which may accept it and then hang."""
+    """Return whether the fault is a request to the cluster manager, which may accept it and then hang."""
     return kind.name in OPERATIONS

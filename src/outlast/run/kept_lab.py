@@ -1,4 +1,4 @@
-"""A lab that is kept between runs, and given to the next one only if nothing of the last could change its verdict."""
+"""Reuses a lab between runs, but only if nothing that one run leaves behind can change the next run's verdict."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from outlast.systems.registry import system
 from outlast.systems.system import ClusterState
 
 RUNS_MAX: Final = 50
-"""On one lab. Its logs, its WAL and its history of timelines grow with every run."""
+"""The maximum number of runs on one lab. Its logs, WAL and timeline history grow with every run."""
 _STEM_MAX: Final = 30
 _TOPOLOGY: Final = ("name", "nodes", "dcs", "services", "ports", "ports_if_free", "container_names")
 """Fields of a cluster that may name a node without treating it differently from the others."""
@@ -35,7 +35,10 @@ _TRACELESS: Final = frozenset(
         *(Mechanism.FILTER, Mechanism.QUEUE, Mechanism.BANDWIDTH, Mechanism.SOCKET),
     }
 )
-"""Faults that change no file, clock or limit. What any other has left after its healing cannot be checked."""
+"""The mechanisms of faults that change no file, clock or resource limit.
+
+For any other fault, Outlast cannot verify that healing left nothing behind.
+"""
 
 
 def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | None:
@@ -54,7 +57,7 @@ def faults_of(drill: DrillSpec) -> list[Fault]:
 
 
 def is_symmetric(spec: ClusterSpec, drill: DrillSpec | None = None) -> bool:
-    """Whether it makes no difference which node is the primary: all are alike, and nothing refers to one by name."""
+    """Return whether any node could equally be the primary, because all are alike and nothing names one of them."""
     settings = [getattr(spec, field.name) for field in fields(spec) if field.name not in _TOPOLOGY]
     stated = repr([settings, drill and (drill.timeline, drill.workload)])
     priorities = {node.priority for node in spec.nodes if node.role != "read-only"}
@@ -72,9 +75,12 @@ class _Kept:
 
 
 class KeptLab:
-    """Holds at most one lab, which ends with this process at the latest. It may be used from one loop after another.
+    """Keeps at most one lab for reuse. The lab is removed at the latest when this process exits.
 
-    is_reused: whether the cluster that was taken last had been used before.
+    An instance may be used from several event loops, one after another.
+
+    Attributes:
+        is_reused: Whether the cluster that ``take`` last returned had been used before.
     """
 
     def __init__(self) -> None:
@@ -82,9 +88,12 @@ class KeptLab:
         self.is_reused = False
 
     async def take(self, spec: ClusterSpec, name: str, say: Progress, *, same_primary: bool) -> Cluster:
-        """Return a healthy cluster of spec: the kept one after a reset, else a fresh one, which is then kept.
+        """Return a healthy cluster for ``spec``. Reset the kept lab if possible, or else start a new one and keep it.
 
-        same_primary: whether the node that spec names must be the primary. Raises what ``bring_up`` raises.
+        Exceptions from ``bring_up`` propagate.
+
+        Args:
+            same_primary: Whether the primary must be the node that ``spec`` names as the primary.
         """
         self.is_reused = False
         if self._kept is not None:
@@ -99,7 +108,7 @@ class KeptLab:
         unique = f"{name[:_STEM_MAX]}-{secrets.token_hex(3)}"
         cluster = (await lifecycle.bring_up(spec, unique, say, keep=False)).cluster
         self._kept = _Kept(spec, cluster.lab, frozenset({*cluster.lab.hosts, CLIENT_HOST}))
-        with contextlib.suppress(ClusterError):  # without a baseline the lab is used once
+        with contextlib.suppress(ClusterError):  # without a baseline, the lab is not reused
             self._kept.baseline = await system(spec.system).take_baseline(lookup.attach(unique))
         return cluster
 
@@ -111,21 +120,21 @@ class KeptLab:
             await self.drop()
 
     def retire(self) -> None:
-        """Give the lab to no further run."""
+        """Prevent the lab from being reused."""
         if self._kept is not None:
             self._kept.baseline = None
 
     def forget(self) -> None:
-        """Give up the lab without removing it."""
+        """Stop tracking the lab without removing it."""
         self._kept = None
 
     async def drop(self) -> None:
-        """Remove the lab, if there is one. Raises ClusterError if something of it is left."""
+        """Remove the lab, if there is one. Raises ClusterError if anything is left behind."""
         kept, self._kept = self._kept, None
         if kept is None or not kept.lab.folder.exists():
             return
         removed = await asyncio.shield(take_down(kept.lab.name))
-        await kept.lab.destroy()  # closes what this process held of it
+        await kept.lab.destroy()  # release this process's handles to the lab
         if removed.residue:
             raise ClusterError(
                 f"lab {kept.lab.name} was not completely removed; left behind: {', '.join(removed.residue)}"
@@ -152,4 +161,4 @@ class KeptLab:
 
 
 KEPT_LAB: Final[ContextVar[KeptLab | None]] = ContextVar("kept_lab", default=None)
-"""Set by a campaign's worker: where ``outlast drill`` gets its cluster instead of making a lab of its own."""
+"""Set by a campaign's worker, so that ``outlast drill`` takes its cluster from here instead of creating a lab."""

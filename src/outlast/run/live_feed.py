@@ -1,7 +1,7 @@
-"""Publishes what a run shows while it lasts, for ``live``'s readers.
+"""Publishes the live status of a run, in the file that ``outlast.history.live`` reads.
 
-Writing costs a few milliseconds, twice a second, in a thread of its own: the counts are read from the tails that the
-workers map, and the file is replaced as a whole.
+An update runs twice a second in a separate thread and takes a few milliseconds. It reads the counts from the
+workers' memory-mapped tail files, and replaces the status file atomically.
 """
 
 from __future__ import annotations
@@ -33,10 +33,16 @@ PUBLISH_S: Final = 0.5
 
 @dataclass(slots=True)
 class LiveFeed:
-    """Publishes one run. folder: the run's; recordings: where its workers record; announce: folders that get the
-    pointer. Whatever can't be written is left out: nothing of this may end or delay a run.
+    """Publishes the live status of one run.
 
-    checkers: the run's, which define its outage. outage_s: the verdict's outage, once there is one.
+    Write errors are ignored, because publishing must never end or delay a run.
+
+    Attributes:
+        folder: The run's directory.
+        recordings: The directory in which the workers record their operations.
+        announce: The directories that get a pointer file with the path of the run.
+        checkers: The run's checkers, which define what counts as an outage.
+        outage_s: The downtime according to the final verdict, or None until that is known.
     """
 
     folder: Path
@@ -62,17 +68,21 @@ class LiveFeed:
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def begin(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:
-        """The load has begun. faults: grows, and changes, while the run lasts."""
+        """Note that the workload has started.
+
+        Args:
+            faults: The run's fault records. The list is updated in place during the run.
+        """
         self._outage = OutageMeter(self.recordings, start_ns, self.checkers)
         self.start_ns, self._faults, self.phase = start_ns, faults, "load"
 
     def end(self, end_ns: int) -> None:
-        """The load has ended, and with it every fault."""
+        """Note that the workload has ended and that the cluster is recovering."""
         self.end_ns, self.phase = end_ns, "recovering"
 
     @contextlib.asynccontextmanager
     async def publishing(self) -> AsyncIterator[None]:
-        """Publish for the length of a with block, and once more at its end."""
+        """Publish periodically until the block ends, and once more at its end."""
         for place in self.announce:
             _replace(place / POINTER, f"{self.folder}\n")
         self.publish()
@@ -87,7 +97,7 @@ class LiveFeed:
             self.publish()
 
     def publish(self) -> None:
-        """Write what the run shows now."""
+        """Write the current status to the status file, and add it to the stored samples."""
         with self._lock:  # the last call may overlap one that is still running in its thread
             live = self.look()
             _replace(self.folder / FILE, json.dumps(asdict(live)))
@@ -95,14 +105,14 @@ class LiveFeed:
             self._samples.add(live)
 
     def look(self) -> Live:
-        """Return what the run shows now."""
+        """Sample the run's current status."""
         now = now_ns()
         counts: tuple[LiveCounts, ...] = ()
         with contextlib.suppress(OSError, HistoryError, ValueError, IndexError):
             counts = live_counts(self.recordings) if self.start_ns else ()
         if counts:
             self._counts = counts
-        counts = counts or self._counts  # once they are stored, the recordings are gone
+        counts = counts or self._counts  # the recordings are deleted once the run is stored
         ok = sum(worker.ok + worker.local for worker in counts)
         before_ns, before = self._last
         rate = (ok - before) / max(seconds_between(before_ns, now), 1e-3) if before_ns else 0.0
@@ -148,7 +158,7 @@ class LiveFeed:
         return 0.0 if self.end_ns else self._outage.current_s(self._measured_ns)
 
     def _latencies(self, since_ns: int) -> tuple[float | None, float | None]:
-        """Return median and 99th percentile of the acks since then, in ms; None where there was none."""
+        """Return the median and 99th percentile latency in ms of the acks since ``since_ns``, or None for both."""
         latencies_ms = np.empty(0)
         with contextlib.suppress(OSError, HistoryError, ValueError, IndexError):
             latencies_ms = recent_latencies_ms(self.recordings, since_ns)
@@ -173,12 +183,15 @@ class LiveFeed:
 
 
 def announced(lab: Lab) -> tuple[Path, ...]:
-    """Return the folders that are told of a lab's newest run: its own and, of its hosts, those that asked for it."""
+    """Return the directories that get a pointer to a lab's newest run.
+
+    These are the lab's own directory, and the directory of each host that already has a pointer file.
+    """
     hosts = (host.folder for host in lab.hosts.values())
     return (lab.folder, *(folder for folder in hosts if (folder / POINTER).exists()))
 
 
 def _replace(path: Path, text: str) -> None:
-    """Write a file as a whole; a full disk or a folder that has gone takes the news, never the run."""
+    """Replace a file atomically. Errors are ignored, so that a full disk or a missing directory cannot end the run."""
     with contextlib.suppress(OSError):
         write_atomic(path, text)

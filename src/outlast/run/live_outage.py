@@ -26,17 +26,18 @@ from outlast.history.reading import read_recent, recordings
 from outlast.run.load import is_probe_name
 
 _PROGRAM_PAUSE_NS = 3 * OPEN_NS_MIN
-"""A program's commits are seen only a few times a second while it runs."""
+"""The shortest gap that counts as long for a user's program, whose commits are seen only a few times a second."""
 
 
 @dataclass(slots=True)
 class _Meter:
-    """The gaps between the acknowledgements of one selection of operations.
+    """Tracks the gaps between the acknowledgements of one selection of operations.
 
     Attributes:
-        waiting_ns: When the current gap began; 0 if no client has been waiting.
-        gaps: Finished gaps as (start, end), each longer than every later one. The others can never be the longest,
-            wherever counting starts.
+        waiting_ns: When the current gap began, or 0 if no client is waiting.
+        gaps: Finished gaps as (start, end), in time order. Each is longer than all later ones. A gap that is
+            followed by one at least as long is dropped, because it cannot be the longest, whenever counting
+            starts.
     """
 
     outage: Outage
@@ -46,7 +47,7 @@ class _Meter:
     gaps: list[tuple[int, int]] = field(default_factory=list)
 
     def advance(self, ops: Ops, now_ns: int) -> None:
-        """Take in the operations that are open or completed after the last acknowledgement."""
+        """Update the gaps from the operations that are in flight or that completed after the last acknowledgement."""
         history = History(ops) if self.requests is None else self.requests.view(History(ops))
         acks = ops.complete_ns[acks_of(history, self.outage.workload)]
         acks = acks[acks > self.last_ack_ns]
@@ -60,7 +61,8 @@ class _Meter:
                 # A long gap may turn out to precede the first fault, and must not hide the ones after it.
                 long_ns = _PROGRAM_PAUSE_NS if self.outage.always_asking else OPEN_NS_MIN
                 self.last_ack_ns = end_ns if end_ns - start_ns >= long_ns else newest_ns
-        # The first failed operations of a long outage leave the recording's tail, so its start is remembered.
+        # Remember when the gap began, because during a long outage its first failed operations drop out of
+        # the recording's tail.
         if not self.waiting_ns and now_ns > self.last_ack_ns:
             start_ns, end_ns = self._longest(history, now_ns)
             self.waiting_ns = start_ns if end_ns > start_ns else 0
@@ -78,12 +80,13 @@ class _Meter:
 
 
 class OutageMeter:
-    """The current and the longest outage of a running load.
+    """Measures the current and the longest outage of a running workload.
 
     Args:
-        folder: Where the workers record.
-        start_ns: When the load began.
-        checkers: The run's checkers. Without an outage check, the writes are measured, or the reads if none writes.
+        folder: The directory in which the workers record their operations.
+        start_ns: When the workload started.
+        checkers: The run's checkers. If none of them checks downtime, the writes are measured, or the reads
+            if there are no writes.
     """
 
     def __init__(self, folder: Path, start_ns: int, checkers: Sequence[Checker] = ()) -> None:
@@ -133,7 +136,8 @@ class OutageMeter:
         meter = self._meters.setdefault(key, _Meter(outage, requests, self._start_ns))
         meter.requests = requests
         ops = read_recent(workers, meter.last_ack_ns)
-        # In a finished history, an operation that never completed has lost its client. Here it is still waiting.
+        # In a finished history, NEVER means that the operation's client is gone. Here the client is still
+        # waiting, so the operation gets a completion time in the far future.
         is_open = ops.complete_ns == NEVER
         meter.advance(replace(ops, complete_ns=np.where(is_open, NEVER - 1, ops.complete_ns)), now_ns)
 

@@ -1,4 +1,4 @@
-"""Starts, watches and stops the workers of a run. They run on a host of the lab, so a partition can cut them off."""
+"""Starts, monitors and stops a run's workers. They run on a lab host, so that a partition can cut them off."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class Usage:
 
 
 class Load:
-    """The workers of one run, which record their ops in ops_folder."""
+    """The workers of one run. They record their operations in ``ops_folder``."""
 
     def __init__(self, cluster: Cluster, ops_folder: Path, seed: int) -> None:
         self._cluster = cluster
@@ -73,7 +73,7 @@ class Load:
         self._programs: dict[str, ProgramRun] = {}
         self._first_fault_s: float | None = math.inf
         self.routed: list[WorkerConfig] = []
-        """The first worker's configuration of each workload, for the final read."""
+        """The configuration of each workload's first worker, which the final read needs."""
 
     @property
     def running(self) -> bool:
@@ -83,14 +83,16 @@ class Load:
     async def start(
         self, workloads: tuple[WorkloadSpec, ...], level: str = "read-committed", route: str = "libpq"
     ) -> int:
-        """Set the workloads up and start their workers. Return the monotonic time at which each had an acknowledgement.
+        """Set up the workloads, start their workers, and return the monotonic time at which they were all working.
 
         Args:
-            workloads: What the drill states about each workload.
-            level: The isolation level of ops that are transactions.
+            workloads: The drill's settings for each workload.
+            level: The isolation level of operations that are transactions.
             route: The kind of route for clients that are not pinned to a node.
 
-        Raises ClusterError, with the end of its log, if a worker gets no acknowledgement, and HarnessError if it exits.
+        Raises:
+            ClusterError: A worker got no acknowledgement in time. The message includes the end of its log.
+            HarnessError: A worker exited before its first acknowledgement.
         """
         if not self._ops_folder.is_relative_to(runs_folder()):
             raise HarnessError(
@@ -112,10 +114,10 @@ class Load:
         return now_ns()
 
     async def stop(self) -> None:
-        """Stop the workers. Open ops may finish within a timeout, after which a worker is killed."""
+        """Stop the workers. Operations in flight get a limited time to finish, after which the worker is killed."""
         host = self._host
         if host is None:
-            return  # the start failed before there was a host for them
+            return  # start() failed before the client host existed
         for pid in {worker.process.pid for worker in self._workers}:
             await host.signal(signal.SIGTERM, pids=[pid])
         for worker in self._workers:
@@ -129,9 +131,10 @@ class Load:
             await self._companions.pop().stop()
 
     def last_acks(self) -> dict[str, int]:
-        """Return when each worker that follows the primary had its last acknowledgement, monotonic ns; 0 for none.
+        """Return the monotonic time in ns of the last acknowledgement, or 0, for each worker that follows the primary.
 
-        While new connections fail, one more entry has the time at which they began to.
+        While new connections are failing, the extra entry "new connections" holds the time at which the
+        failures began.
         """
         following = {worker.config.name for worker in self._following() if not worker.workload.is_kit}
         counts = live_counts(self._ops_folder) if following else ()
@@ -143,7 +146,7 @@ class Load:
 
     @property
     def probes(self) -> tuple[int, ...]:
-        """The processes of the clients that are pinned to a node: Outlast's probes, not the application."""
+        """The process numbers of the pinned clients. They are Outlast's probes, not part of the application."""
         return tuple(self._probes)
 
     def _following(self) -> list[_Worker]:
@@ -183,7 +186,7 @@ class Load:
             except HostError as error:
                 if error.errno != errno.EADDRINUSE:
                     raise
-                continue  # another command, which adds a node meanwhile, took this address
+                continue  # another command took this address for a node that it is adding
             await host.put(PASSFILE, self._cluster.credentials.passfile.read_bytes())
             return host
         raise ClusterError(f"the subnet {self._cluster.spec.subnet} has no free address for the clients")
@@ -232,7 +235,7 @@ class Load:
             await self._spawn(host, workload, config.name, [config], forks=forks)
 
     def _numbered(self, configs: Sequence[WorkerConfig]) -> list[WorkerConfig]:
-        """Give each worker process numbers of its own."""
+        """Assign each worker a range of process numbers that no other worker uses."""
         numbered = []
         for config in configs:
             numbered.append(replace(config, first_process=self._next_process))
@@ -257,7 +260,8 @@ class Load:
             path = host.folder / f"{config.name}.json"
             config.write(path)
             argv.append(str(path))
-        env: Mapping[str, str] | None = None if configs[0].argv else WORKER_ENV  # a program would inherit it
+        # None, or the user's program would inherit it
+        env: Mapping[str, str] | None = None if configs[0].argv else WORKER_ENV
         if name in self._programs:
             env = self._programs[name].env
         process = await host.spawn(Program(f"load:{name}", argv, f"log/{name}.log", env, module=forks))
@@ -283,7 +287,7 @@ class Load:
             if ended or now_ns() > deadline:
                 log_end = last_lines(host.folder / f"log/{name}.log")
                 words = f"; its log ends with:\n{log_end}" if log_end else ""
-                if ended:  # which is no cluster's fault
+                if ended:  # a worker that exits is not the cluster's fault
                     raise HarnessError(f"workload {name} exited before any write was acknowledged{words}")
                 raise (HarnessError if kit else ClusterError)(
                     f"no write of workload {late.config.name} was acknowledged within {scaled(timeout_s):.0f} "
@@ -293,7 +297,8 @@ class Load:
     async def _probes_connected(self) -> None:
         """Wait briefly until the connection probe and a pinned client of each workload have an acknowledgement.
 
-        That client is on the primary. Its session must be open before a fault, which may keep new connections out.
+        The pinned client that gets one is connected to the primary. Its session must be open before the first
+        fault, because the fault may block new connections.
         """
         probes = {one.config.name: one.config.workload for one in self._workers if _is_probe(one.config)}
         deadline = scaled_deadline_ns(PROBES_TIMEOUT_S)
@@ -315,7 +320,7 @@ def _is_probe(config: WorkerConfig) -> bool:
 
 
 def _usage(line: str) -> tuple[int, Usage]:
-    """Read a line of proc_pid_stat(5): the process, and what it and its ended children have used."""
+    """Parse a line of proc_pid_stat(5) into the pid and its usage. CPU time includes children that have exited."""
     pid, rest = line.split(" ", 1)
     fields = rest.rpartition(")")[2].split()
     ticks, pages = sum(map(int, fields[11:15])), int(fields[21])

@@ -26,9 +26,9 @@ _STARTED: Final = re.compile(r"\d{8}T\d{6}Z")
 
 
 def directory_with(file: str, text: str) -> Path | None:
-    """Return the directory that a path or a run's name stands for, if it contains the file."""
+    """Return the directory that ``text`` refers to, as a path or a run's name, if it contains ``file``."""
     for place in (Path(text), run_folder(text)):
-        with contextlib.suppress(OSError, ValueError):  # a name too long, a directory closed to us, a NUL
+        with contextlib.suppress(OSError, ValueError):  # name too long, permission denied, or a NUL byte
             if (place / file).is_file():
                 return place
     return None
@@ -53,7 +53,7 @@ def resolve_last(text: str) -> str:
         if (marker := _marker(str(folder))) is not None:
             latest.append(
                 (started, (folder / marker).stat().st_mtime_ns, folder)
-            )  # names count whole seconds
+            )  # the time in a name has whole seconds only, so the modification time breaks ties
     if not latest:
         raise ConfigError(
             f"cannot find the last run: no runs are stored in {runs_folder()}",

@@ -1,10 +1,11 @@
-"""The one loop that every run goes through.
+"""The loop that every run goes through.
 
     watch ─▶ load ─▶ drive ─▶ stop ─▶ recover ─▶ read back ─▶ judge ─▶ store
 
-Two parts differ between runs. The ``Subject`` is what is tested: a cluster, or an endpoint that only clients can reach.
-The ``RunDriver`` decides what happens under load: a drill's timeline, a user's test, a soak's director, or nobody.
-However a run ends, its clients are stopped and what was recorded is stored.
+Two parts differ between runs. The ``Subject`` is what is tested: a cluster, or an endpoint that only clients
+can reach. The ``RunDriver`` decides what happens while the workload runs: it follows a drill's timeline, a
+user's test or a soak's schedule, or injects nothing. However a run ends, its clients are stopped.
+``run_loop`` describes when the recordings are stored.
 """
 
 from __future__ import annotations
@@ -35,21 +36,21 @@ from outlast.systems.base import Progress
 
 
 class RunDriver(ABC):
-    """Starts and stops the load, and decides what happens while it runs.
+    """Starts and stops the workload, and decides what happens while it runs.
 
     Attributes:
-        recovery_s: How long the subject may take to recover, if not as long as its drill allows.
+        recovery_s: How long the subject may take to recover. None means that the drill's setting applies.
     """
 
     recovery_s: float | None = None
 
     @property
     def records(self) -> Sequence[FaultRecord]:
-        """The faults so far. From ``start_load`` on it is one list, which changes in place."""
+        """The faults so far. After ``start_load``, this is always the same list, which is updated in place."""
         return ()
 
     def watching(self) -> AbstractAsyncContextManager[object]:
-        """Return watchers of its own, which run until the subject has recovered."""
+        """Return a context that runs the driver's own monitors. It is exited after the subject has recovered."""
         return nullcontext()
 
     @abstractmethod
@@ -58,7 +59,7 @@ class RunDriver(ABC):
 
     @abstractmethod
     async def drive(self) -> None:
-        """Return when the load is to end. Heal the faults first, also when this fails or is cancelled."""
+        """Return when the workload should end. Heal the faults first, even after an error or a cancellation."""
 
     @abstractmethod
     async def stop_load(self) -> None:
@@ -69,7 +70,7 @@ class RunDriver(ABC):
         return False
 
     async def review(self, record: RunRecord) -> tuple[RunRecord, More | None]:
-        """Return the record with what its own watchers saw, and any findings and notes of its own."""
+        """Return the record with the driver's own observations added, and a source of extra findings and notes."""
         return record, None
 
 
@@ -87,45 +88,47 @@ class Subject(ABC):
         return False
 
     def held(self) -> AbstractAsyncContextManager[object]:
-        """Return what stays in force until the run is judged."""
+        """Return a context for whatever must stay in effect until the run has been checked."""
         return nullcontext()
 
     def watched(self) -> AbstractAsyncContextManager[object]:
-        """Wait until it is healthy, and observe it for a with block."""
+        """Return a context that waits until the subject is healthy, and then observes it until the block ends."""
         return nullcontext()
 
     async def within_limits(self, work: Coroutine[Any, Any, None]) -> None:
-        """Await work. Raises AbortedError once the run passes a safety limit."""
+        """Await ``work``. Raises AbortedError if the run exceeds a safety limit."""
         await work
 
     def load_began(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:  # noqa: B027 - optional
-        """Note when the load began."""
+        """Called when the workload has started."""
 
     def load_ended(self, end_ns: int) -> None:  # noqa: B027 - optional
-        """Note when the load ended."""
+        """Called when the workload has ended, before its clients are stopped."""
 
     async def recover(
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
-        """Wait until it is healthy again. Return the seconds since the last healing, and what is still wrong."""
+        """Wait until the subject is healthy. Return the seconds since the last healing, and what is still wrong."""
         return None, ""
 
     @abstractmethod
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
-        """Read everything back, judge the history and store the run."""
+        """Do the final read, check the history and store the run."""
 
     @abstractmethod
     async def store_error(self, record: RunRecord, error: Exception) -> Finding:
-        """Store a run that ended with an error, and return the finding on it. Raises HistoryError."""
+        """Store a run that ended with an error, and return the finding that describes it. Raises HistoryError."""
 
 
 async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunResult:
-    """Carry a run out, and return it judged and stored.
+    """Execute a run, check it, store it, and return the result.
+
+    A run that is cancelled is stored only if the subject or the driver asks for that.
 
     Raises:
-        UnavailableError, ConfigError: It cannot run here. Nothing is stored.
-        Exception: Whatever else ended it, after what was recorded has been stored. A ClusterError that overload of
-            this machine may have caused becomes a TooBusyError.
+        UnavailableError, ConfigError: The run is not possible here. Nothing is stored.
+        Exception: Any other error that ended the run. The recordings are stored first. A ClusterError that
+            overload of this machine may have caused becomes a TooBusyError.
     """
     record = RunRecord((), (), 0, 0, complete=False, rejoin_s=None, trouble="")
 
@@ -137,7 +140,7 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
         await driver.drive()
 
     async def store(error: Exception) -> Finding | None:
-        with contextlib.suppress(HistoryError):  # what ended the run matters more
+        with contextlib.suppress(HistoryError):  # do not hide the error that ended the run
             ended = replace(record, faults=tuple(driver.records), end_ns=now_ns(), complete=False)
             finding = await subject.store_error(ended, error)
             say(f"the partial recording is in {subject.folder}")

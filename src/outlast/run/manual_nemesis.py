@@ -1,4 +1,4 @@
-"""A recorded load beside what somebody else does: a person's own test decides what happens, and when it ends."""
+"""Records a workload while the user's own test decides which faults to inject and when the run ends."""
 
 from __future__ import annotations
 
@@ -11,10 +11,15 @@ from outlast.run.injections import Injections
 
 
 class ManualNemesis:
-    """Stands where a drill has its nemesis. begun: set once the load runs; ending: set it to end the load.
+    """Takes the place of a drill's nemesis when the caller injects the faults.
 
-    injections: what somebody injects meanwhile; when the load ends everything is healed, because only a whole cluster
-    can be read back.
+    Args:
+        injections: The caller's injections. All of them are healed when the workload ends, because the final
+            read needs a healthy cluster.
+
+    Attributes:
+        begun: Is set when the workload has started.
+        ending: The caller sets this to end the workload.
     """
 
     def __init__(self, injections: Injections) -> None:
@@ -22,25 +27,25 @@ class ManualNemesis:
         self.begun = asyncio.Event()
         self.ending = asyncio.Event()
         self.operator_acted: Callable[[str], None] | None = None
-        """Told of what an operator does meanwhile, where a system has no manager; somebody else sees to one."""
+        """Receives each operator action on a system without a manager. The caller must run the operator itself."""
 
     @property
     def records(self) -> Sequence[FaultRecord]:
-        """What was injected since the load began, and what was open then."""
+        """The faults that were active when the workload started, and those injected since."""
         return self._injections.records
 
     @property
     def late_s(self) -> float:
-        """How late the latest injection was."""
+        """The longest delay of an injection."""
         return self._injections.late_s
 
     def begin(self, start_ns: int) -> None:
-        """Note that the load has been running since start_ns, monotonic."""
+        """Record the monotonic time at which the workload started."""
         self._injections.begin(start_ns)
         self.begun.set()
 
     async def run(self, end_ns: int) -> None:
-        """Wait until it is asked to end, at the latest until end_ns; then heal everything."""
+        """Wait until ``ending`` is set or ``end_ns`` is reached, then heal all faults."""
         try:
             async with asyncio.timeout(seconds_until(end_ns)):
                 await self.ending.wait()

@@ -1,7 +1,7 @@
-"""Injects a plan's faults at their times, proves that they took effect, and heals every one of them.
+"""Injects a plan's faults on schedule, verifies that they took effect, and heals them.
 
-Each step lives in a task of its own, so a slow fault delays no other. What becomes of an injection is in
-``injections``: it is recorded, never a lost exception.
+Each step runs in its own task, so a slow fault does not delay the others. The ``injections`` module records
+the outcome of every injection, so a failure is never lost with its task.
 """
 
 from __future__ import annotations
@@ -31,21 +31,26 @@ from outlast.units import NS_PER_S
 FAILOVER_GRACE_S: Final = 15.0
 
 AIM_NS: Final = 150_000_000
-"""How long before its time a step looks for its targets, so that the look does not delay the injection."""
+"""How far ahead of its planned time a step resolves its targets, so that this does not delay the injection."""
 
 Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 
 _ROUND_S: Final = 0.3
-"""From the manager's probe of its server until it has renewed its key."""
+"""The time from the manager's probe of its server until it has renewed its leader key."""
 _HEALTH_POLL_S: Final = 1.0
 
 
 class Nemesis(Injections):
-    """Runs a plan against a cluster, from the ``begin`` of its load on.
+    """Runs a plan against a cluster. The plan's times count from the start time that is passed to ``begin``.
 
-    seed: behind every choice. injector: finds a fault by name. keep: takes over a fault with ``heal: never``;
-    without it such a fault is healed at the end. records: one a step that came to its time, in order
-    of injection. observed: makes the wait for a failover cheaper.
+    Args:
+        seed: Determines every random choice.
+        injector: Looks up a fault by name.
+        keep: Takes over a fault with ``heal: never``. Without it, such a fault is healed at the end.
+        observed: Returns the latest observations, which make the wait for a failover cheaper.
+
+    Attributes:
+        records: One record for each step whose injection was attempted, in order of injection.
     """
 
     def __init__(
@@ -65,11 +70,11 @@ class Nemesis(Injections):
         self._keep = keep
         self._observed = observed
         self._tasks: list[asyncio.Task[None]] = []
-        self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
+        self._overdue: set[int] = set()  # steps that are due but have not been injected yet
         self._failovers: list[asyncio.Task[None]] = []
         self._delays: dict[int, asyncio.Task[int]] = {}
         self._hold: Callable[[FaultRecord], Awaitable[None]] | None = None
-        """Delays the healing of the last fault beyond its failover."""
+        """If set, this is awaited after the last step's failover, to delay the healing of that step."""
 
     async def run(
         self,
@@ -77,11 +82,16 @@ class Nemesis(Injections):
         recovered: Recovered | None = None,
         resumed: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """Carry the plan out until end_ns, then heal everything that is still open.
+        """Execute the plan until ``end_ns``, then heal every fault that is still active.
 
-        A fault that is to last until a failover gets the time that the cluster's settings allow, also beyond end_ns.
-        recovered: awaited with the records once every step is over. The run ends as soon as it returns.
-        resumed: returns once writes succeed again. A sequential step waits for it, and end_ns moves by its delay.
+        A fault with ``heal: after_failover`` stays for as long as the cluster's settings allow the failover
+        to take, even if that is past ``end_ns``.
+
+        Args:
+            recovered: Is awaited with the records after the last step has finished. The run ends as soon as
+                it returns.
+            resumed: Returns when writes succeed again. A sequential step waits for it, and ``end_ns`` is
+                postponed by the resulting delay.
         """
         self._delays = {
             place: asyncio.create_task(self._delay_ns(step, place, resumed))
@@ -114,7 +124,7 @@ class Nemesis(Injections):
                 await asyncio.wait(self._tasks)
                 await recovered(self.records)
                 return
-        await asyncio.sleep(seconds_until(end_ns))  # a probe's own timeout must not end the load
+        await asyncio.sleep(seconds_until(end_ns))  # a timeout inside a probe must not end the workload early
 
     async def _step(self, step: PlannedInjection, place: int, end_ns: int) -> None:
         planned = self.start_ns + int(step.at_s * NS_PER_S)
@@ -126,7 +136,8 @@ class Nemesis(Injections):
         await asyncio.sleep(seconds_until(planned - AIM_NS))
         self._overdue.add(place)
         try:
-            # Repeats that wait for the same target would all strike the moment it is back.
+            # Wait for overdue earlier repeats of this step. Otherwise, all of them would be injected at the
+            # moment when their target comes back.
             if earlier := [self._tasks[at] for at in self._overdue if _repeats(step, self._plan[at])]:
                 await asyncio.wait(earlier)
             opened = await self.inject(
@@ -138,7 +149,7 @@ class Nemesis(Injections):
                 deadline=min(end_ns, planned + self._patience_ns()),
             )
         except OutlastError:
-            return  # it is in the records, which make the run invalid
+            return  # the failure is recorded, which makes the run invalid
         finally:
             self._overdue.discard(place)
         if step.fast_forward:
@@ -157,7 +168,7 @@ class Nemesis(Injections):
                 await self._hold(self.records[opened.place])
         else:
             await asyncio.sleep(seconds_until(done + int(float(step.heal) * NS_PER_S)))
-        while now_ns() < end_ns:  # later, run() heals it
+        while now_ns() < end_ns:  # after end_ns, run() heals it
             if await self.try_heal(opened):
                 return
             await asyncio.sleep(RETRY_S)
@@ -165,7 +176,7 @@ class Nemesis(Injections):
     async def _delay_ns(
         self, step: PlannedInjection, place: int, resumed: Callable[[], Awaitable[None]] | None
     ) -> int:
-        """Wait for a sequential step's turn, and return by how much that is later than planned."""
+        """Wait until a sequential step may start, and return its delay relative to the plan."""
         aimed_ns = self.start_ns + int(step.at_s * NS_PER_S) - AIM_NS
         await asyncio.sleep(seconds_until(aimed_ns))
         if place:
@@ -186,7 +197,11 @@ class Nemesis(Injections):
             self._keep(opened)
 
     async def _heal_last(self, opened: OpenInjection) -> None:
-        """A fault whose server is kept away by ``heal: never`` stays as well."""
+        """Heal a fault, unless it shares a target with a permanent fault.
+
+        In that case, the server that the healing needs will not come back, so this fault becomes permanent
+        too.
+        """
         kept = {target for record in self.records if record.permanent for target in record.targets}
         if kept.isdisjoint(opened.injection.targets):
             await self.heal(opened)
@@ -197,7 +212,7 @@ class Nemesis(Injections):
         return int((self._cluster.model.outage_s + FAILOVER_GRACE_S) * NS_PER_S)
 
     async def _failed_over(self, old: tuple[str, ...], deadline: int) -> None:
-        """Wait until a node that is no target takes writes, at the latest until deadline."""
+        """Wait until a node that is not in ``old`` is the primary, or until the deadline."""
         if not isinstance(self._cluster, HasPrimary):
             return
         if primary := await new_primary(self._cluster, old, deadline, self._observed):
@@ -205,7 +220,7 @@ class Nemesis(Injections):
 
 
 def _repeats(step: PlannedInjection, earlier: PlannedInjection) -> bool:
-    """Whether step is the same fault on the same target, planned for after the earlier one has been healed."""
+    """Return whether ``step`` is the same fault on the same target, planned for after ``earlier`` is healed."""
     is_same = (step.fault, step.on) == (earlier.fault, earlier.on)
     return is_same and not isinstance(earlier.heal, str) and earlier.at_s + earlier.heal < step.at_s
 
@@ -215,7 +230,10 @@ class _WatchesQueries(Protocol):
 
 
 async def _healthy_again(cluster: Cluster) -> None:
-    """Wait for at most one failover time. After that, the next step meets the cluster as it is."""
+    """Wait until the cluster is healthy and, with synchronous replication, has a synchronous standby.
+
+    The wait lasts at most as long as a failover may take. After that, the next step proceeds anyway.
+    """
 
     async def unhealthy() -> str:
         await asyncio.sleep(_HEALTH_POLL_S)
@@ -232,9 +250,12 @@ async def _healthy_again(cluster: Cluster) -> None:
 async def _worst_moment(
     cluster: Cluster, on: str, rng: random.Random, say: Callable[[str], None], *, is_first: bool
 ) -> None:
-    """Wait until a fault takes longest to detect. After an earlier step, the manager gets one more round."""
+    """Wait for the point in the manager's loop at which a fault takes longest to detect.
+
+    Unless this is the first step, the manager gets one extra iteration of its loop.
+    """
     timeout_s, query = cluster.model.outage_s, system(cluster.spec.system)._loop_query(cluster.spec)
-    with contextlib.suppress(ClusterError):  # there is no such target, which the injection reports
+    with contextlib.suppress(ClusterError):  # the target does not exist; the injection reports that
         nodes = {node.name for node in cluster.spec.nodes}
         targets = [name for name in await resolve(on, cluster, rng) if name in nodes]
         node = (targets or await resolve("primary", cluster, rng))[0]

@@ -1,4 +1,4 @@
-"""The logs of every node, kept in the store of a run: the lab that wrote them is gone by the time somebody asks."""
+"""Copies every node's logs into the stored run, because the lab is usually gone by the time they are needed."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from outlast.systems.base import Cluster
 
 FOLDER: Final = "logs"
 LOG_BYTES_MAX: Final = 1 << 20
-"""Of each log, its end is kept."""
+"""The maximum number of bytes that are kept from the end of each log."""
 
 
 def store_logs(cluster: Cluster, folder: Path) -> None:
-    """Copy the end of each node's logs to ``logs/<node>-<log>.log`` in a run's folder; what can't be read is left out.
+    """Copy the end of each member's logs to ``logs/<node>-<log>.log`` in a run's directory.
 
-    At most LOG_BYTES_MAX of each; a copy that is not the whole log says so in its first line.
-    The configuration that the logs belong to is stored beside them.
+    At most ``LOG_BYTES_MAX`` of each log is copied, and a truncated copy notes that in its first line. Logs
+    that cannot be read are skipped. The members' configuration files are stored too.
     """
     store_configuration(cluster, folder)
     place, secrets = folder / FOLDER, known_secrets(cluster)
@@ -34,7 +34,7 @@ def store_logs(cluster: Cluster, folder: Path) -> None:
 
 
 def end_of(path: Path) -> bytes:
-    """Return the end of a log, from the start of a line on; at most LOG_BYTES_MAX. Raises OSError."""
+    """Return at most the last ``LOG_BYTES_MAX`` of a log, starting at a line boundary. Raises OSError."""
     with path.open("rb") as file:
         size = file.seek(0, 2)
         file.seek(max(0, size - LOG_BYTES_MAX))

@@ -14,20 +14,24 @@ from outlast.systems.service import SERVICES
 
 
 def script_folders(cluster: Cluster) -> list[Path]:
-    """Return the folders from which Outlast and its scripts on the hosts of services read a run's restrictions."""
+    """Return the directories from which Outlast, and its scripts on service hosts, read a run's restrictions."""
     hosts = cluster.lab.hosts
     names = (one.name for one in cluster.spec.services if SERVICES[one.kind].runs_operator_scripts)
     return [cluster.lab.folder, *(hosts[name].folder for name in names if name in hosts)]
 
 
 def operator_actions(cluster: Cluster, since_ns: int) -> tuple[OperatorAction, ...]:
-    """Return what Outlast and its scripts have done for a cluster since since_ns, in order of time."""
+    """Return the operator actions that Outlast and its scripts have taken since ``since_ns``, in time order."""
     return recorded([cluster.lab.folder, *(host.folder for host in cluster.lab.hosts.values())], since_ns)
 
 
 @contextlib.asynccontextmanager
 async def operator(cluster: Cluster, say: Callable[[str], None]) -> AsyncIterator[None]:
-    """Let an operator act for the length of a with block; where a manager does, nothing happens. say: told of acts."""
+    """Act as the cluster's operator until the block ends. This does nothing if the cluster has a manager.
+
+    Args:
+        say: Receives a message for each action.
+    """
     if not isinstance(cluster, OperatedByHand):
         yield
         return

@@ -1,7 +1,7 @@
-"""Watches the tool itself and its machine while something is judged: whoever is late must not blame the database.
+"""Measures Outlast's own delays and the load on this machine, so that they are not blamed on the database.
 
-Every tenth of a second the tool's own loop says how late it woke; once a second the machine says for how long programs
-have waited for a core, and how much was stolen from it.
+Ten times a second, the monitor measures how late the event loop wakes up. Once a second, it samples CPU
+pressure and CPU steal time.
 """
 
 from __future__ import annotations
@@ -26,7 +26,11 @@ _US_PER_S: Final = 1e6
 
 
 class OwnWatch:
-    """Notes how late this process is while it runs. proc: where the kernel tells of itself."""
+    """Records event loop lag, CPU pressure and CPU steal time.
+
+    Args:
+        proc: The mount point of the proc file system.
+    """
 
     def __init__(self, proc: Path = Path("/proc")) -> None:
         self._proc = proc
@@ -34,11 +38,11 @@ class OwnWatch:
         self._samples: list[tuple[int, float, float]] = []
         self._lags: list[tuple[int, float]] = []
         self.ticks = 0
-        """How often the loop was looked at."""
+        """How many times the event loop's lag has been measured."""
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Watch for the length of a with block."""
+        """Take measurements until the block ends."""
         self._sample()
         task = asyncio.create_task(self._watch())
         try:
@@ -49,7 +53,7 @@ class OwnWatch:
             self._sample()
 
     def lateness(self, fault_late_s: float = 0.0, look_s: float = 0.0) -> Lateness:
-        """Return what was noted so far."""
+        """Return the measurements so far."""
         return Lateness(tuple(self._samples), tuple(self._lags), fault_late_s, look_s)
 
     async def _watch(self) -> None:
@@ -67,16 +71,14 @@ class OwnWatch:
     def _sample(self) -> None:
         now = now_ns()
         wanted_s = self._pressure_s()
-        if (
-            wanted_s is None
-        ):  # a kernel without pressure: the time in which more programs could run than there are cores
+        if wanted_s is None:  # without PSI, count the time with more runnable tasks than cores
             last_ns = self._samples[-1][0] if self._samples else now
             self._crowded_s += seconds_between(last_ns, now) if self._is_crowded() else 0.0
             wanted_s = self._crowded_s
         self._samples.append((now, wanted_s, self._stolen_s()))
 
     def _pressure_s(self) -> float | None:
-        """Return for how long some program has waited for a core since boot; None where that is not told."""
+        """Return the total time since boot in which some task waited for a CPU, or None if the kernel lacks PSI."""
         try:
             some = (self._proc / _PRESSURE).read_text().splitlines()[0]
             return int(some.rpartition("total=")[2]) / _US_PER_S
@@ -84,7 +86,7 @@ class OwnWatch:
             return None
 
     def _stolen_s(self) -> float:
-        """Return the time that each core on average was in another machine's hands since boot."""
+        """Return the CPU steal time since boot, averaged over the cores."""
         try:
             fields = (self._proc / "stat").read_text().splitlines()[0].split()
             return int(fields[8]) / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)

@@ -22,7 +22,7 @@ from outlast.systems.base import Cluster
 from outlast.systems.operator_log import Restrictions, restricted
 
 _ENDS_PROCESSES: Final = frozenset({"process_kill", "process_stop"})
-"""Faults that are over at once, but whose process stays dead unless something starts it."""
+"""One-time faults that can still be permanent, because their process stays down until something starts it."""
 _MAY_END_PROCESSES: Final = frozenset(
     {"crash_loop", "disk_full", "wal_full", "disk_read_only", "oom_kill", "postmaster_oom_kill", "power_loss"}
 )
@@ -30,7 +30,7 @@ _NEEDS_A_HEAL: Final = ("rejoin_s", "writable_again_s")
 
 
 def check_permanent(drill: DrillSpec) -> None:
-    """Raise ConfigError for a ``heal: never`` that cannot be honoured, or that leaves a limit nothing to judge."""
+    """Raise ConfigError if a ``heal: never`` is impossible, or leaves a limit with nothing to measure."""
 
     def refusal(reason: str, key: str, hint: str) -> ConfigError:
         return ConfigError(reason, file=f"drill {drill.name}", key=key, hint=hint)
@@ -56,14 +56,14 @@ def check_permanent(drill: DrillSpec) -> None:
 
 
 def needs_restrictions(drill: DrillSpec) -> str:
-    """Return what in a drill restricts Outlast's own actions, "" if nothing does."""
+    """Return the drill setting that restricts Outlast's own operator actions, or "" if there is none."""
     if any(entry.heal == "never" for entry in drill.timeline):
         return "heal: never"
     return "operator" if turned_off(drill.operator) else ""
 
 
 class PermanentFaults:
-    """Holds a drill's restrictions on the operator, and the faults that it never heals."""
+    """Enforces a drill's operator restrictions, and keeps its permanent faults active until the run is over."""
 
     def __init__(self, cluster: Cluster, drill: DrillSpec, say: Callable[[str], None]) -> None:
         self._cluster = cluster
@@ -74,7 +74,7 @@ class PermanentFaults:
 
     @contextlib.asynccontextmanager
     async def held(self) -> AsyncIterator[None]:
-        """Enforce the restrictions for a with block, and undo the kept faults however it ends."""
+        """Enforce the restrictions until the block ends, then heal the permanent faults, even after an error."""
         if not needs_restrictions(self._drill):
             yield
             return
@@ -86,7 +86,7 @@ class PermanentFaults:
             await asyncio.shield(self._undo(before))
 
     def keep(self, opened: OpenInjection) -> None:
-        """Take over an injection, and keep the operator and other faults' heals from starting what it stopped."""
+        """Take over an injection, and prevent the operator and other healings from restarting what it stopped."""
         self._kept.append(opened)
         if _stops_processes(opened.fault):
             hosts, targets = self._cluster.lab.hosts, opened.injection.targets
@@ -95,7 +95,7 @@ class PermanentFaults:
             self._restrictions.write(script_folders(self._cluster))
 
     async def _undo(self, spared: Collection[Path]) -> None:
-        """Heal what the run has left open, except for the entries in spared, which were there before it."""
+        """Heal the faults that the run left active, except for the journal entries in ``spared``, which predate it."""
         if not self._kept:
             return
         cluster = self._cluster

@@ -1,4 +1,4 @@
-"""What a drill will do and when, decided from its file and seed before anything is touched."""
+"""A drill's plan: which faults it injects and when. The plan is made before the cluster is touched."""
 
 from __future__ import annotations
 
@@ -17,10 +17,16 @@ from outlast.registry import warn_of_broken_plugins
 
 @dataclass(frozen=True, slots=True)
 class PlannedInjection:
-    """One planned injection. at_s: seconds from the start of the load. on: a symbolic target or a node's name.
-    heal: ``after_failover``, ``end`` or seconds after the injection. fast_forward: whether detection is skipped if
-    it powers a node off. worst_timing: whether it waits for the moment at which detection takes longest.
-    sequential: whether it waits until the cluster has recovered from the earlier steps."""
+    """One step of a plan.
+
+    Attributes:
+        at_s: The time of the injection, in seconds from the start of the workload.
+        on: A symbolic target, or the name of a node.
+        heal: ``after_failover``, ``end``, ``never``, or the number of seconds after the injection.
+        fast_forward: Whether failure detection is skipped if the fault powers a node off.
+        worst_timing: Whether the step waits for the moment at which detection takes longest.
+        sequential: Whether the step waits until the cluster has recovered from the earlier steps.
+    """
 
     at_s: float
     fault: str
@@ -32,20 +38,20 @@ class PlannedInjection:
     sequential: bool = False
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed and stored."""
         return {"at_s": self.at_s, "fault": self.fault, "on": self.on, "params": dict(self.params)}
 
 
 def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
-    """Return a drill's steps in order of time, repeated ones written out.
+    """Return a drill's steps in time order, with repeats expanded. The same drill always gives the same plan.
 
-    Raises ConfigError, with the entry's place, for an unknown fault or parameter. The same drill gives the
-    same plan.
+    Raises:
+        ConfigError: A fault or a parameter is unknown. The error includes the entry's position in the
+            timeline.
     """
     warn_of_broken_plugins()
     steps = []
     for place, entry in enumerate(drill.timeline):
-        name = entry.fault or str(entry.action)  # what an operator does is planned like a fault
+        name = entry.fault or str(entry.action)  # an operator action is planned like a fault
         try:
             params = with_defaults(fault(name), entry.params)
             check_link_target(entry.on or "", params)
@@ -71,5 +77,5 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
 
 
 def step_rng(seed: int, place: int) -> random.Random:
-    """Return the source of choices for a plan's step: its own, so that timing can't shift another's choices."""
+    """Return the random generator for one step. Each step has its own, so that timing cannot change its choices."""
     return random.Random(f"{seed}/{place}")

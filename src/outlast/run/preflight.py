@@ -1,7 +1,8 @@
-"""Refuses a drill before its lab is started, for everything that can be known without one.
+"""Rejects a drill before its lab is started, for every problem that can be detected without a lab.
 
-``validate``, ``drill``, suites, matrices, campaigns and chaos all call ``preflight``. It prepares the drill on a
-cluster that has not been started, with the code that prepares it on the running one, so the two cannot disagree.
+``validate``, ``drill``, suites, matrices, campaigns and chaos all call ``preflight``. It prepares the drill
+on a stub of the cluster, with the same code that later prepares it on the running cluster, so the two cannot
+disagree.
 """
 
 from __future__ import annotations
@@ -21,10 +22,15 @@ from outlast.systems.registry import system
 
 
 def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) -> None:
-    """Raise an error if the drill cannot run on a lab of this spec. Nothing is started.
+    """Raise an error if the drill cannot run on a lab with this spec. Nothing is started.
 
-    Raises UnavailableError for what this cluster or machine cannot do, which a suite or matrix skips, and ConfigError
-    for what is wrong on any cluster. is_up: the lab is running already, so ``prepare_drill`` will ask it the rest.
+    Args:
+        is_up: Whether the lab is already running. If so, the checks that ``prepare_drill`` will make on it
+            are skipped here.
+
+    Raises:
+        UnavailableError: This cluster or machine cannot run the drill. A suite or a matrix then skips it.
+        ConfigError: The drill is wrong for any cluster.
     """
     check_targets(planned.drill, spec)
     if not planned.drill.workload:
@@ -36,7 +42,8 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     lifecycle.check_spec(spec)
     upgrades = any(fault(step.fault).mechanism is Mechanism.UPGRADE for step in planned.plan)
     if upgrades and not system(spec.system).is_installed(spec):
-        # Bring-up offers to fetch the missing server. Only then can the versions be compared.
+        # Skip the timeline. The versions can be compared only after bring-up has offered to download the
+        # missing server.
         planned = replace(planned, drill=replace(planned.drill, timeline=()), plan=())
     cluster = unstarted(spec, CLIENT_HOST)
     # The members of a consensus group elect their first leader themselves.

@@ -1,9 +1,9 @@
-"""Prepares a drill: what it says makes sense, its plan is made, it can be run here, and who judges it is known.
+"""Prepares a drill: validates it, makes its plan, checks that the cluster can run it, and selects its checkers.
 
     DrillSpec ─▶ plan_drill ─▶ PlannedDrill ─▶ prepare_drill ─▶ PreparedDrill
                  before there is a lab          on the cluster
 
-Each is done once; what comes after is handed the result.
+Later stages receive the result of each step, so they do not need to repeat it.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from outlast.workloads._programs import RunsProgram
 
 @dataclass(frozen=True, slots=True)
 class PlannedDrill:
-    """A drill that makes sense, and its plan. There need not be a cluster yet."""
+    """A validated drill and its plan. The cluster does not have to exist yet."""
 
     drill: DrillSpec
     plan: tuple[PlannedInjection, ...]
@@ -45,7 +45,12 @@ class PlannedDrill:
 
 @dataclass(frozen=True, slots=True)
 class PreparedDrill:
-    """A drill that can be run on one cluster. spec: the cluster's. route: the kind its clients take."""
+    """A drill that is ready to run on a specific cluster.
+
+    Attributes:
+        spec: The cluster's spec.
+        route: The kind of route that the clients use.
+    """
 
     drill: DrillSpec
     plan: tuple[PlannedInjection, ...]
@@ -55,10 +60,13 @@ class PreparedDrill:
 
 
 def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
-    """Return the drill with its plan, or say what of it makes no sense on such a cluster: there need not be one yet.
+    """Validate a drill and return it with its plan. The cluster does not have to exist yet.
 
-    spec: whose members it may name, None where that is not known. Raises ConfigError for an unknown workload,
-    parameter, capability, fault, target or check.
+    Args:
+        spec: The cluster whose members the drill may name, or None if that is not known.
+
+    Raises:
+        ConfigError: A workload, parameter, capability, fault, target or check is unknown or invalid.
     """
     for name, workload in drill.workload.items():
         if name not in WORKLOADS:
@@ -102,7 +110,7 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
 
 
 def _check_until(drill: DrillSpec) -> None:
-    """Raise ConfigError if a drill is to end at recovery and could never show it."""
+    """Raise ConfigError if the drill has ``until: recovered`` but cannot end at recovery."""
     file = f"drill {drill.name}"
     if conflict := until_conflict(drill):
         raise ConfigError(conflict.reason, file=file, key=dotted(conflict.path), hint=conflict.hint)
@@ -113,7 +121,7 @@ def _check_until(drill: DrillSpec) -> None:
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a workload or limit that cannot work on such a cluster here. Needs no lab."""
+    """Raise UnavailableError if a workload or a limit cannot work on this cluster or machine. No lab is needed."""
     for name, asked in drill.workload.items():
         workload = WORKLOADS[name]
         workload.check_system(spec, workload.resolve(asked.params))
@@ -137,11 +145,11 @@ def check_fast_forward(drill: DrillSpec, spec: ClusterSpec) -> None:
 def prepare_drill(
     planned: PlannedDrill, cluster: Cluster, *, first_primary: str | None = None, check_timeline: bool = True
 ) -> PreparedDrill:
-    """Return the drill ready to run on this cluster, or say why it can't be, before anything is touched.
+    """Check that this cluster can run the drill, and return the prepared drill. The cluster is not changed.
 
     Args:
-        first_primary: The node that is the primary when the load starts, if that is known.
-        check_timeline: False if the caller carries out the timeline itself, and not through the usual faults.
+        first_primary: The node that is the primary when the workload starts, if that is known.
+        check_timeline: False if the caller executes the timeline itself, without the usual faults.
 
     Raises:
         UnavailableError: This cluster lacks a fault, capability or route.
@@ -169,7 +177,10 @@ def prepare_drill(
 
 
 def prepared_again(prepared: PreparedDrill, cluster: Cluster) -> PreparedDrill:
-    """Return a drill as its cluster is now: nodes may have been added, removed or given another priority meanwhile."""
+    """Update a prepared drill for the cluster's current spec.
+
+    Nodes may have been added, removed or given another priority during the run.
+    """
     if cluster.spec == prepared.spec:
         return prepared
     checkers = cluster_checkers(prepared.drill, len(prepared.plan), cluster)
@@ -177,7 +188,11 @@ def prepared_again(prepared: PreparedDrill, cluster: Cluster) -> PreparedDrill:
 
 
 def cluster_checkers(drill: DrillSpec, planned: int, cluster: Cluster) -> tuple[Checker, ...]:
-    """Return the checkers of a drill on a cluster. planned: injections in its plan."""
+    """Return the checkers for a drill on a cluster.
+
+    Args:
+        planned: The number of injections in the drill's plan.
+    """
     model = outage_model(cluster, drill.route or own_route(cluster))
     terms = Terms(
         drill,

@@ -23,15 +23,15 @@ TIMEOUT_S: Final = 2.0
 
 @runtime_checkable
 class ShowsWaits(Protocol):
-    """A cluster that has its hosts to itself, and whose processes show what they wait for."""
+    """A cluster that does not share its hosts, and whose process titles show what the processes wait for."""
 
     def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
-        """Return a line for each of a host's processes that waits, by pid and title."""
+        """Return a description of each waiting process, keyed by its pid and title."""
         ...
 
 
 class ProcessWatch:
-    """Samples the processes of every node while it runs, and keeps the waits that last from one sample to the next."""
+    """Samples the processes of every node, and records the waits that appear in two consecutive samples."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -43,7 +43,7 @@ class ProcessWatch:
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Sample for the length of a with block."""
+        """Take samples until the block ends."""
         cluster = self._cluster
         tasks = [
             asyncio.create_task(self._watch(cluster, cluster.lab.hosts[node.name]))

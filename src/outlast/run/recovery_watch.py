@@ -1,6 +1,7 @@
-"""Decides when a drill with ``until: recovered`` has shown recovery, so that its load may end.
+"""Decides when a drill with ``until: recovered`` has recovered, so that its workload can end.
 
-It decides only when the load ends. The wait for a healthy cluster, the final read and every check still follow.
+This affects only when the workload ends. The wait for a healthy cluster, the final read and every check still
+follow.
 """
 
 from __future__ import annotations
@@ -39,13 +40,13 @@ class RecoveryWatch:
         self._last_acks = last_acks
         self.recovered = False
         self.missing = "the timeline had not finished"
-        """What recovery lacked at the last probe."""
+        """Why the cluster did not count as recovered at the last probe."""
 
     async def wait(self, faults: Sequence[FaultRecord]) -> None:
-        """Return once recovery has been shown. The caller bounds the wait."""
+        """Return when the cluster has recovered. The caller must apply a timeout."""
         self._observer.look_closely()
         healthy_ns: int | None = None
-        # The user's own proxy or virtual IP may yet send clients to the node that has just returned.
+        # The user's own proxy or virtual IP may still move clients back to the node that has just returned.
         failback_ns = getattr(self._cluster, "_failback_s", 0) * NS_PER_S
         while True:
             pause_s = POLL_S
@@ -54,7 +55,8 @@ class RecoveryWatch:
             ):
                 healthy_ns = None
             elif healthy_ns is None:
-                # The view comes last, because it logs in to every server and the observations are there anyway.
+                # Query the cluster only after the observations look good, because the query logs in to every
+                # server.
                 missing, pause_s = (await self._cluster.view()).missing, VIEW_POLL_S
                 if not missing:
                     healthy_ns, missing, pause_s = (
@@ -76,10 +78,11 @@ class RecoveryWatch:
 def unsettled(
     faults: Sequence[FaultRecord], observations: Sequence[NodeObservation], reaction_s: float, at_ns: int
 ) -> str:
-    """Return why the observations up to at_ns do not show recovery from the faults; "" if they do.
+    """Return why the observations up to ``at_ns`` do not show recovery from the faults, or "" if they do.
 
-    reaction_s: how long the system may take to fail over. A cluster that has not failed over since the last fault is
-    watched for that long, because it may look healthy only until its manager reacts.
+    Args:
+        reaction_s: How long the system may take to fail over. A cluster that has not failed over since the
+            last fault is watched for this long, because it may look healthy only until its manager reacts.
     """
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
     if not healed or len(healed) < len(faults):
@@ -88,7 +91,8 @@ def unsettled(
     since_ns = max(*healed, _last_change_ns(of_nodes))
     if at_ns < since_ns + STEADY_NS:
         return "a fault had just been healed, or a node had just changed its role"
-    # The primary's position just before that moment is the one that the others must reach.
+    # Include observations from just before since_ns, because they show the primary's position that the other
+    # nodes must reach.
     recent = [
         seen for seen in observations if seen.at_ns >= since_ns - STEADY_NS or seen.source == "balancer"
     ]
@@ -107,7 +111,7 @@ def unsettled(
 
 
 def _last_change_ns(observations: Sequence[NodeObservation]) -> int:
-    """Return when a node last showed another role or timeline than before; 0 if none did."""
+    """Return the last time at which a node's role or timeline changed, or 0 if none did."""
     last: dict[str, tuple[str, int]] = {}
     changed_ns = 0
     for seen in observations:
@@ -119,7 +123,7 @@ def _last_change_ns(observations: Sequence[NodeObservation]) -> int:
 
 
 def _failed_over(observations: Sequence[NodeObservation], since_ns: int) -> bool:
-    """Whether the newest primary is another node than the newest before since_ns."""
+    """Return whether the latest primary is a different node from the latest primary before ``since_ns``."""
     primaries = sorted(
         (seen for seen in observations if seen.role == "primary"),
         key=lambda seen: (seen.timeline, seen.at_ns),

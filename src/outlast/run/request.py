@@ -1,4 +1,4 @@
-"""What a person asks to be run, and how: one value for drill, chaos, suite, soak, matrix and load."""
+"""The options of a run. The drill, chaos, suite, soak, matrix and load commands share them."""
 
 from __future__ import annotations
 
@@ -16,18 +16,23 @@ from outlast.systems.safety import in_use
 
 
 def _ignore(_text: str) -> None:
-    """Tell nobody."""
+    """Discard a progress message."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunRequest:
-    """What was asked for.
+    """The options that the user chose for a run.
 
-    seed: behind every choice. replay: the command that repeats the run, for reports. system: a preset or a cluster
-    file, None for whatever the drill or suite wants. lab: the name of a lab that is up and is to be used as it is,
-    None for a fresh one. overrides: ``key=value`` texts, of cluster and drill. keep: leave a fresh lab up afterwards.
-    say: is told of progress. new_folder: makes a run's folder from a name.
-    accept_differences: the cluster setting of that name, for a lab that is already running.
+    Attributes:
+        seed: Determines every random choice.
+        replay: The command that repeats the run. Reports display it.
+        system: A preset or a cluster file. None means that the drill or the suite chooses.
+        lab: The name of a running lab to use as it is. None means that a new lab is started.
+        overrides: ``key=value`` settings for the cluster and the drill.
+        keep: Whether to leave a new lab running afterwards.
+        say: Receives progress messages.
+        new_folder: Creates the directory for a run, given its name.
+        accept_differences: Applies the cluster setting of this name to a lab that is already running.
     """
 
     seed: int
@@ -42,19 +47,23 @@ class RunRequest:
 
     @property
     def cluster_overrides(self) -> tuple[str, ...]:
-        """The overrides of a cluster's keys. Raises ConfigError for a key that is no setting."""
+        """The overrides that apply to the cluster. Raises ConfigError for an unknown key."""
         return split_overrides(self.overrides)[0]
 
     @property
     def drill_overrides(self) -> tuple[str, ...]:
-        """The overrides of a drill's keys. Raises ConfigError for a key that is no setting."""
+        """The overrides that apply to the drill. Raises ConfigError for an unknown key."""
         return split_overrides(self.overrides)[1]
 
     @contextlib.asynccontextmanager
     async def cluster(self, spec: ClusterSpec, name: str) -> AsyncIterator[Cluster]:
-        """Return the cluster of the lab that was asked for, or bring one up for the length of a with block.
+        """Yield the cluster of the requested lab, or start a new one for the duration of the block.
 
-        name: wanted for a fresh lab. Raises UnavailableError, ClusterError, HostError when it does not come up.
+        Args:
+            name: The preferred name for a new lab.
+
+        Raises:
+            UnavailableError, ClusterError, HostError: The cluster could not be started.
         """
         require_own_manager(spec)
         if self.lab is not None:

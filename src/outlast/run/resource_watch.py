@@ -1,4 +1,4 @@
-"""Samples what each member holds while a drill runs, for the checks on growth: memory, descriptors, disk."""
+"""Samples each member's memory, file descriptors and disk usage during a drill, for the growth checks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from outlast.systems.base import Cluster, HasMembers, Killable
 
 PAUSE_S_MIN: Final = 2.0
 SAMPLES_MAX: Final = 5_000
-"""Of one member, however long the run."""
+"""The maximum number of samples for each member. Longer runs are sampled less often."""
 ASK_TIMEOUT_S: Final = 5.0
 
 
@@ -28,7 +28,7 @@ def own_resident_bytes() -> int:
 
 
 class ResourceWatch:
-    """Collects samples of members that are one process each, and of the memory of this program with its load."""
+    """Samples one process of each node, and the combined memory of Outlast and its workers."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -36,7 +36,7 @@ class ResourceWatch:
 
     @contextlib.asynccontextmanager
     async def running(self, load: Load, duration_s: float) -> AsyncIterator[None]:
-        """Sample for the length of a with block, which is to last about duration_s."""
+        """Take samples until the block ends. Its expected duration determines the sampling interval."""
         task = asyncio.create_task(self._watch(load, max(PAUSE_S_MIN, duration_s / SAMPLES_MAX)))
         try:
             yield
@@ -51,7 +51,7 @@ class ResourceWatch:
             ours = own_resident_bytes() + sum(used.rss_bytes for used in (await load.usage()).values())
             self.samples.append(ResourceSample(now_ns(), TOOL, os.getpid(), ours, 0, 0))
             for node in cluster.spec.nodes:
-                # A member that is down, or dies while it is asked, has no sample.
+                # A member that is down, or that exits while it is being sampled, is skipped.
                 with contextlib.suppress(HostError, TimeoutError, ValueError, IndexError):
                     pids = await cluster.process_ids(node.name, cluster.process_names(node.name)[-1])
                     self.samples.append(await _sample(cluster.lab.hosts[node.name], pids[0]))
@@ -63,7 +63,7 @@ async def _sample(host: Host, pid: int) -> ResourceSample:
         return (await host.run(Program("usage", argv, "log/usage.log"), timeout_s=ASK_TIMEOUT_S)).stdout
 
     descriptors = len((await told("ls", f"/proc/{pid}/fd")).split())
-    # Pages of files are left out: the kernel takes them back when it likes, which would hide a leak.
+    # File-backed pages are excluded. The kernel can reclaim them at any time, which would hide a leak.
     resident, of_files = map(int, (await told("cat", f"/proc/{pid}/statm")).split()[1:3])
     memory_bytes = (resident - of_files) * os.sysconf("SC_PAGE_SIZE")
     disk_kib = int((await told("du", "-sk", str(host.folder))).split()[0])

@@ -1,4 +1,4 @@
-"""What managers, monitors and servers said in their logs while a run lasted: their own reasons, with their times."""
+"""Extracts timestamped lines from the logs that managers, monitors and servers wrote during a run."""
 
 from __future__ import annotations
 
@@ -23,39 +23,45 @@ from outlast.systems.base import Cluster
 from outlast.units import NS_PER_S
 
 SAID_MAX: Final = 400
-"""Of the lines that no rule looks for."""
+"""The maximum number of lines to keep, in addition to those that are kept for a log rule."""
 DECISIVE_MAX: Final = 200
-"""Of the lines that one pattern of a rule finds in one log: the first half of this many, and the last."""
+"""The maximum number of lines to keep for one rule pattern in one log.
+
+Half of them are the first matches, and half are the last.
+"""
 TEXT_CHARS_MAX: Final = 400
 READ_BYTES_MAX: Final = 64 << 20
-"""Of each log, from its end."""
+"""The maximum number of bytes that are read from the end of each log."""
 PAUSE_NS: Final = 12 * NS_PER_S
-"""A line that returns after a longer pause is a new event. Patroni repeats itself every 10 s by default."""
+"""A line that repeats after a longer pause is a new event. Patroni repeats its lines every 10 s by default."""
 
 _LINE: Final = re.compile(
     r"\[?(?:(?P<date>\d{4}-\d\d-\d\d)[ T])?(?P<time>\d\d:\d\d:\d\d(?:[.,]\d+)?)"
     r"(?: ?(?:GMT|UTC|Z)|\+00:00)?[\]:]?\s*(?P<text>.*)"
 )
-"""As Patroni, PostgreSQL, the proxies, repmgrd, pg_autoctl and raftlog begin a line; the last two give no date."""
+"""The timestamp at the start of a line from Patroni, PostgreSQL, the proxies, repmgrd, pg_autoctl or raftlog.
+
+The last two print no date.
+"""
 _COMPACT_TIME: Final = re.compile(r"^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z")
-"""As ``clock.timestamp`` prints a time."""
+"""The format of ``clock.timestamp``."""
 
 _POSTGRESQL: Final = "postgresql"
 _OF_POSTGRESQL: Final = re.compile(r"\[\d+\] .{0,80}?\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT):  ")
-"""A server that its manager has started writes into the manager's log."""
+"""Matches a PostgreSQL log line. A server that its manager started writes to the manager's log."""
 
 _NOTABLE: Final = r"\b(?:WARN(?:ING)?|ERROR|FATAL|PANIC|CRITICAL)\b|\b(?:promot|demot|fenc|refus|failover)"
-"""Notable in the log of any program. Systems add their own in ``SystemTraits.notable_log_phrases``."""
+"""Matches a notable line in any program's log. Systems add phrases in ``SystemTraits.notable_log_phrases``."""
 
 _CHANGING: Final = re.compile(r"(?<![\w-])(?<!node )[0-9A-F]*\d[0-9A-F/.:]*")
-"""Figures, except those that are part of a name or that number a node."""
+"""Matches the numbers that may differ between repeats of a line. Numbers in names and node IDs do not match."""
 
 
 class LineGroups:
-    """Folds the repeats of a line into its first occurrence. Lines are added in time order for each log.
+    """Merges the repeats of a line into its first occurrence. The lines of each log must be added in time order.
 
     Args:
-        breaks_ns: Moments after which a line is a new event even without a pause, in order.
+        breaks_ns: Sorted times across which repeats are never merged, even if there is no pause.
     """
 
     def __init__(self, breaks_ns: Sequence[int] = ()) -> None:
@@ -64,7 +70,6 @@ class LineGroups:
         self._open: dict[tuple[str, str, str, int], int] = {}
 
     def add(self, line: Said) -> None:
-        """Add one line."""
         key = (line.node, line.log, _CHANGING.sub("#", line.text), bisect(self._breaks_ns, line.at_ns))
         place = self._open.get(key)
         if place is None or line.at_ns - self._lines[place].last_ns > PAUSE_NS:
@@ -75,7 +80,6 @@ class LineGroups:
             self._lines[place] = replace(first, times=first.times + 1, last_ns=line.at_ns)
 
     def lines(self) -> tuple[Said, ...]:
-        """Return the folded lines."""
         return tuple(self._lines)
 
 
@@ -87,16 +91,13 @@ def what_was_said(
     rules: Sequence[CauseRule] = (),
     faults: Sequence[FaultRecord] = (),
 ) -> tuple[Said, ...]:
-    """Return the notable lines of every member's logs between two monotonic moments, in time order.
+    """Return the notable lines of every member's logs between two monotonic times, in time order.
 
-    The nodes' clocks are taken for the machine's.
+    The nodes' clocks are assumed to agree with this machine's clock.
 
     Args:
-        cluster: Whose logs to read.
-        start_ns: The earliest time of a line.
-        end_ns: The latest time of a line.
-        rules: The lines that these look for are kept, however many others there are.
-        faults: Repeats of a line are not folded across the start or the healing of a fault.
+        rules: Lines that match these rules are kept, however many other lines there are.
+        faults: Repeats of a line are not merged across the start or the healing of a fault.
     """
     wall_ns = time.time_ns() - now_ns()
     breaks_ns = _breaks_ns(faults)
@@ -128,7 +129,7 @@ def what_was_said(
 def folded_lines(
     cluster: Cluster, member: str, start_ns: int, end_ns: int, faults: Sequence[FaultRecord] = ()
 ) -> list[Said]:
-    """Return all lines of one member's logs between two monotonic moments, in time order, with repeats folded."""
+    """Return all lines of one member's logs between two monotonic times, in time order, with repeats merged."""
     wall_ns = time.time_ns() - now_ns()
     groups = LineGroups(_breaks_ns(faults))
     for name, path in log_files(cluster, member).items():
@@ -143,9 +144,10 @@ def _breaks_ns(faults: Sequence[FaultRecord]) -> list[int]:
 
 
 def _lines(path: Path, start_ns: int, end_ns: int) -> Iterator[tuple[int, str, bool]]:
-    """Yield the wall time in ns and the text of a log's lines between two wall times, and whether the time is its own.
+    """Yield the lines of a log between two wall-clock times, as (time in ns, text, has its own timestamp).
 
-    A line without a time, such as the output of pg_rewind in Patroni's log, has that of the line before it.
+    A line without a timestamp, such as the output of pg_rewind in Patroni's log, gets the time of the
+    previous line.
     """
     at_ns = 0
     with contextlib.suppress(OSError), path.open("rb") as file:
@@ -159,8 +161,12 @@ def _lines(path: Path, start_ns: int, end_ns: int) -> Iterator[tuple[int, str, b
 
 
 def _moment(line: str, end_ns: int) -> tuple[int, str] | None:
-    """Return the wall time of a line and what it says; None for one without a time. end_ns: the run's, for a date."""
-    if line.startswith("{"):  # etcd's
+    """Split a line into its wall-clock time in ns and its message. Return None if it has no timestamp.
+
+    Args:
+        end_ns: The wall-clock end of the run. It supplies the date for a timestamp that has none.
+    """
+    if line.startswith("{"):  # etcd logs JSON
         try:
             told = json.loads(line)
             at = datetime.fromisoformat(str(told["ts"]))

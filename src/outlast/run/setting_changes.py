@@ -1,4 +1,4 @@
-"""Finds the change of settings that may prevent a failure, in the same catalogue that ``outlast assess`` draws on."""
+"""Finds a change of settings that may prevent a failure, in the catalogue of remedies that ``outlast assess`` uses."""
 
 from __future__ import annotations
 
@@ -33,14 +33,15 @@ _KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
 def with_setting_change(
     finding: Finding, rule: CauseRule, document: RunDocument, settings: Mapping[str, str] | None = None
 ) -> Finding:
-    """Return a failed finding whose cause has the values and the cost of its remedy, if the system knows them.
+    """Add a suggested change of settings, and its cost, to the cause of a failed finding, if the system knows one.
 
     Args:
-        finding: With its cause.
-        rule: The rule that identified the cause. It names the settings that are relevant; the catalogue offers others
-            too, which only a rerun could tell apart.
-        document: The run, for its cluster and its drill.
-        settings: The values that the run had, by dotted name. The change does not repeat them.
+        finding: A finding whose cause has been identified.
+        rule: The rule that identified the cause. It names the relevant settings. The catalogue offers other
+            remedies too, but only another run could show which of those help.
+        document: The run's document, which supplies the cluster and the drill.
+        settings: The run's settings, by dotted name. The change omits settings that already have the
+            suggested value.
     """
     if finding.verdict is not Verdict.FAIL or finding.cause is None or document.system not in SYSTEMS:
         return finding
@@ -63,14 +64,14 @@ def _advised(
             changed = {key: value for key, value in remedy.settings.items() if not _has(settings, key, value)}
             if any(key.rpartition(".")[2] in rule.changes for key in changed):
                 return replace(cause, change=SettingChange(changed, remedy.cost))
-    if rule.remedy:  # if none of it is left, the cluster already follows it
+    if rule.remedy:  # keep the rule's remedy, or none if the cluster already follows it
         return cause
     advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)
     return replace(cause, remedy=cause.remedy or advice)
 
 
 def _has(settings: Mapping[str, str], key: str, value: object) -> bool:
-    """Return whether a key of the cluster file already has a value, both there and in the program that it is for."""
+    """Return whether a key already has this value, both in the cluster file and in the program that it configures."""
     names = (key, key.replace(".parameters.", "."))
     return {_meaning(settings[name]) for name in names if name in settings} == {_meaning(str(value))}
 

@@ -1,4 +1,4 @@
-"""Every limit that a drill states is judged by exactly one check, or the run cannot pass."""
+"""Ensures that a run can pass only if exactly one check evaluates each limit that its drill sets."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from outlast.run.checks import can_judge
 from outlast.workloads import WORKLOADS
 
 UNJUDGED: Final = "limits"
-"""The name of the finding that a stated limit was not judged."""
+"""The name of the finding which reports that a limit was not checked."""
 
 
 def judgeable(limits: Mapping[str, Limit], workload: str) -> dict[str, Limit]:
-    """Return the limits that apply to a workload. For drills that Outlast makes up, never for a user's limits."""
+    """Return the limits that apply to a workload. Use this for generated drills only, never to drop a user's limits."""
     return {name: limit for name, limit in limits.items() if can_judge(name, WORKLOADS[workload])}
 
 
 def check_limits_on(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a stated limit that cannot be measured on such a cluster."""
+    """Raise UnavailableError if the drill sets a limit that cannot be measured on this kind of cluster."""
     has_postgres = spec.traits.has_servers
     for name, limit in drill.checks.items():
         if limit is not False and name in LIMITS and LIMITS[name].needs_servers is (not has_postgres):
@@ -39,9 +39,9 @@ def check_limits_on(drill: DrillSpec, spec: ClusterSpec) -> None:
 
 
 def unjudged_limits(stated: Mapping[str, object], finding_names: Collection[str]) -> list[Finding]:
-    """Return an ``unknown`` finding if some stated limit does not have exactly one finding; else nothing.
+    """Return an ``unknown`` finding if any limit that is set does not have exactly one finding, or else [].
 
-    This looks at the findings that were made, so it also holds where a check was left out by mistake.
+    This inspects the actual findings, so it also detects a check that was left out by mistake.
     """
     missing = []
     for name, limit in stated.items():

@@ -1,4 +1,4 @@
-"""Whether each entry of a drill's timeline can be carried out on a cluster."""
+"""Checks that each entry in a drill's timeline can be executed on a cluster."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ from outlast.systems.safety import ConfinesLoad, adapted
 
 
 def check_timeline_fits(drill: DrillSpec, cluster: Cluster, first_primary: str | None) -> None:
-    """Raise UnsuitableError, with the entry's key, for the first entry that cannot be carried out.
+    """Raise UnsuitableError, with the entry's key, for the first entry that cannot be executed.
 
-    first_primary: the primary when the load starts, if that is known. It still is until something has happened.
+    Args:
+        first_primary: The primary when the workload starts, if that is known. It is used only for the
+            earliest entries, because any step may change the primary.
     """
     first_s = min((entry.at_s for entry in drill.timeline), default=0.0)
     for index, entry in enumerate(drill.timeline):
@@ -42,7 +44,7 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
         and kind.unavailable_reason(cluster) is None
         and any("client" in str(value) for value in (on, *params.values()))
     ):
-        # A running lab gets that host only when its load starts.
+        # A running lab has no client host until its workload starts, so check against a stub that has one.
         cluster = unstarted(cluster.spec, CLIENT_HOST)
     found = check_injection(adapted(kind, cluster), on, params, cluster, primary=primary)
     if entry.heal != "after_failover":

@@ -1,7 +1,8 @@
-"""The store of what ended before it could be judged, so that nothing which failed leaves no trace.
+"""Stores runs that ended before their history could be checked, so that every failure leaves a record.
 
-A load that was never acknowledged, a check in code that found something, an error of our own: each is a run document
-with what was found, beside whatever was recorded until then and the logs of every node.
+Examples are a workload that never got an acknowledgement, a check written in code that found a problem, and
+an error in Outlast. Each is stored as a run document with its findings, together with whatever was recorded
+and the logs of every node.
 """
 
 from __future__ import annotations
@@ -38,9 +39,15 @@ from outlast.systems.base import Cluster
 
 @dataclass(frozen=True, slots=True)
 class Unjudged:
-    """What was under way. cluster: None when there was none. drill: its document; {} for a check in code.
+    """The state of a run that ended without a checked history.
 
-    began_ns: monotonic. start_ns, end_ns: of the load, 0 when it never began. lateness: of the tool meanwhile.
+    Attributes:
+        began_ns: The monotonic time at which the run began.
+        cluster: None if no cluster was started.
+        drill: The drill's document, or {} for a check that is written in code.
+        start_ns: When the workload started, or 0 if it never did.
+        end_ns: When the workload ended, or 0.
+        lateness: Outlast's own delays during the run.
     """
 
     name: str
@@ -60,16 +67,16 @@ class Unjudged:
 
     @property
     def versions(self) -> dict[str, str]:
-        """The version of its PostgreSQL, as a run stores it; empty if no cluster came up."""
+        """The PostgreSQL version in the form that a run stores. It is empty if no cluster was started."""
         version = None if self.cluster is None else postgres_version(self.cluster.spec)
         return {RAN: version} if version else {}
 
 
 def error_finding(error: Exception) -> Finding:
-    """Return the finding on what ended an experiment.
+    """Return a finding for the error that ended a run.
 
-    ``fail`` where the cluster did not do what it must; ``invalid`` where the tool or its lab failed, which proves
-    nothing of the cluster.
+    The verdict is ``fail`` if the cluster misbehaved. It is ``invalid`` if Outlast or its lab failed, because
+    that proves nothing about the cluster.
     """
     if isinstance(error, AbortedError | TooBusyError):
         return Finding("experiment", Verdict.INVALID, error.message)
@@ -85,7 +92,7 @@ def error_finding(error: Exception) -> Finding:
 
 
 async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunRequest) -> CodeCheckReport:
-    """Return the report of what no recorded load stands behind, stored unless it passed."""
+    """Return the report for a check that has no recorded workload. The result is stored unless it passed."""
     if request.accept_differences:
         what = replace(what, spec=replace(what.spec, accept_differences=True))
     findings = [*findings, *difference_findings(to_document(what.spec))]
@@ -116,7 +123,7 @@ async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunR
 
 
 async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Finding]) -> RunDocument:
-    """Store what was under way in folder, with its findings. Raises HistoryError when it cannot be written."""
+    """Store the run and its findings in ``folder``. Raises HistoryError if it cannot be written."""
     document = RunDocument(
         name=what.name,
         system=what.spec.system,
@@ -155,7 +162,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
     )
     diagnostician = diagnostician_for(document)
     explained = (
-        # A check in code may know why it failed.
+        # A check that is written in code may already have set the cause of its failure.
         finding
         if finding.cause and finding.verdict is Verdict.FAIL
         else diagnostician.explained(finding, history)
@@ -167,7 +174,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
 
 
 def recorded_ops(folder: Path) -> Ops:
-    """Return what was recorded; nothing where there is none, or none that can be read."""
+    """Return the recorded operations. The result is empty if there are none or they cannot be read."""
     try:
         return read_ops(folder) if folder.is_dir() and recordings(folder) else sketch("")
     except HistoryError:
