@@ -1,4 +1,4 @@
-"""``outlast doctor --lab``: what is wrong with a running cluster. Its system and services add to these checks."""
+"""The checks that ``outlast doctor --lab`` runs on a running cluster. Its system and services can add more."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ STANDBY_ROLES: Final = (Role.STANDBY, Role.READ_ONLY)
 
 
 async def examine(cluster: Cluster) -> list[Diagnosis]:
-    """Return what every examination found. One that finds nothing reports ok, and one that fails reports unseen."""
+    """Run every check and return the diagnoses.
+
+    A check that finds no problem is reported as ``ok``, and one that raises an exception as ``unseen``.
+    """
     if isinstance(cluster, ExaminesItself):
         return await cluster.examine()
     view = await cluster.view()
@@ -59,7 +62,7 @@ async def examine(cluster: Cluster) -> list[Diagnosis]:
 
 
 def examinations(spec: ClusterSpec) -> dict[str, Examination]:
-    """Return a cluster's examinations by name. One of its system or of a service replaces the common one."""
+    """Return a cluster's checks by name. A check from its system or a service replaces a common one of that name."""
     found = {**EXAMINATIONS, **system(spec.system).examinations}
     for service in spec.services:
         found |= SERVICES[service.kind].examinations
@@ -67,7 +70,7 @@ def examinations(spec: ClusterSpec) -> dict[str, Examination]:
 
 
 async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
-    """A published port that nobody, or somebody else, listens on."""
+    """Report each published port on which none of the lab's processes is listening."""
     owners = _listeners()
     ours = {pid for pid, _ticks in take_census(cluster.lab.folder).processes}
     wrong: list[Problem] = []
@@ -88,7 +91,7 @@ async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
 
 
 async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """A consensus store without its majority, or with a member that does not answer; a monitor that is away."""
+    """Report an unreachable monitor, unreachable members of the consensus store, and the loss of its quorum."""
     away = [node.name for node in view.nodes if node.role is Role.MONITOR and not node.healthy]
     if away:
         said = f"the monitor {away[0]} is unreachable: writes continue, but no standby can be promoted"
@@ -119,7 +122,7 @@ async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
 
 
 async def _leader(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """No node that takes writes, or none that could take over."""
+    """Report that no node accepts writes, or that no standby could be promoted."""
     if not isinstance(cluster, HasPrimary):
         return [(CheckState.OK, "not applicable: this system has no primary", None)]
     obstacles = await cluster.obstacles() if isinstance(cluster, Promotable) else {}
@@ -152,7 +155,10 @@ async def _lock_holder(cluster: Cluster) -> str:
 
 
 async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """A node whose host is off, or whose server does not answer: with its own last words."""
+    """Report each node that is in maintenance mode, powered off, or not responding.
+
+    The report for a node that does not respond quotes the end of its logs.
+    """
     wrong: list[Problem] = []
     for node in view.nodes:
         if _answers(cluster, node) or (node.role not in (Role.PRIMARY, *STANDBY_ROLES)):
@@ -166,7 +172,7 @@ async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
                 )
             )
             continue
-        host = cluster.lab.hosts.get(node.name)  # none: a node that is being added or removed
+        host = cluster.lab.hosts.get(node.name)  # None while the node is being added or removed
         if host is None or not host.is_on:
             wrong.append((CheckState.BAD, f"host {node.name} is powered off", "outlast heal"))
             continue
@@ -185,7 +191,7 @@ async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
 
 
 async def standbys_answer(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """Standbys whose replication cannot be checked, because they or the primary do not answer."""
+    """Report that replication cannot be checked if a standby or the primary does not respond."""
     standbys = [node for node in view.nodes if node.role in STANDBY_ROLES]
     if view.primary is None:
         return (
@@ -198,7 +204,7 @@ async def standbys_answer(cluster: Cluster, view: ClusterView) -> list[Problem]:
 
 
 def _answers(cluster: Cluster, node: NodeView) -> bool:
-    """Return whether a node's server answers. Only a system with SQL servers must report a position."""
+    """Return whether a node's server responds. An SQL server counts as responding only if it reports an LSN."""
     return node.lsn is not None or (node.healthy and not isinstance(cluster, HasServers))
 
 
@@ -207,7 +213,7 @@ async def _no_monitoring(_cluster: Cluster, _view: ClusterView) -> list[Problem]
 
 
 async def _disk(cluster: Cluster, _view: ClusterView) -> list[Problem]:
-    """A disk without room for more WAL."""
+    """Report that the lab's disk has no room for more WAL."""
     usage = shutil.disk_usage(cluster.lab.folder)
     if usage.free >= DISK_BYTES_MIN:
         return []
@@ -232,11 +238,11 @@ EXAMINATIONS: Final[Mapping[str, Examination | None]] = {
     "services": service_checks.beside,
     "dashboard empty": _no_monitoring,
 }
-"""The examinations of every cluster, in the order of the output. None keeps the place for a system's own."""
+"""The checks for every cluster, in output order. None reserves a position for a check that a system supplies."""
 
 
 def _listeners() -> dict[int, set[int]]:
-    """Return the pids that hold each listening TCP port of 127.0.0.1 or of all addresses."""
+    """Map each TCP port that is listening on 127.0.0.1 or on all addresses to the pids that hold it."""
     inodes: dict[str, int] = {}
     for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
         fields = line.split()
@@ -251,7 +257,7 @@ def _listeners() -> dict[int, set[int]]:
                 if port_number is not None:
                     pids_by_port.setdefault(port_number, set()).add(int(fds.parent.name))
         except OSError:
-            continue  # it has ended, or is another user's
+            continue  # the process has exited, or belongs to another user
     return pids_by_port
 
 

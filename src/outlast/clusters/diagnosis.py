@@ -43,10 +43,14 @@ MachineCheck = Callable[[], list[Diagnosis]]
 
 
 def unseen(why: str, see: str) -> Problem:
-    """Return that something could not be checked. see: the examination that reports the reason."""
+    """Return a problem which reports that something could not be checked.
+
+    Args:
+        see: The name of the check that reports the underlying cause.
+    """
     return CheckState.UNSEEN, f"not checked: {why}", f"see the '{see}' check"
 
 
 def is_well(diagnoses: Iterable[Diagnosis]) -> bool:
-    """Whether nothing is in the way; what could not be looked at is not known to be well."""
+    """Return whether no diagnosis is ``bad`` or ``unseen``. A check that could not run does not count as passed."""
     return all(diagnosis.state not in (CheckState.BAD, CheckState.UNSEEN) for diagnosis in diagnoses)

@@ -28,7 +28,7 @@ LINES_QUOTED: Final = 6
 
 LINE_CHARS_MAX: Final = 400
 FREE_BYTES_MIN: Final = 64 << 20
-"""With less than this a disk counts as full: etcd allocates that much for one file."""
+"""A disk with less free space counts as full, because etcd allocates this much for one file."""
 
 _ERROR: Final = re.compile(
     r"\b(?:\w*error|fatal|panic|alert|crit(?:ical)?|emerg|not defined)\b", re.IGNORECASE
@@ -50,7 +50,8 @@ async def failing_on_exit(lab_folder: Path, spec: ClusterSpec) -> AsyncIterator[
         except (ConfigError, UnavailableError):
             raise
         except Exception as error:
-            # The block may have met a consequence of the exit first, such as a refused connection.
+            # The block may have failed on a consequence of the exit, such as a refused connection, before the
+            # exit was noticed.
             if exited := polling.result() if polling.done() else await watch.first_exit():
                 raise _exit_error(*exited, _secrets(lab_folder, spec)) from error
             raise
@@ -102,7 +103,7 @@ def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) ->
 
 
 def _hint(folder: Path) -> str:
-    """A full disk is named, because the program could not log it."""
+    """Return the hint for a program that exited. A full disk is detected here, because the program cannot log it."""
     if (free := shutil.disk_usage(folder).free) < FREE_BYTES_MIN:
         return (
             f"the disk is full ({free >> 20} MiB free in {folder}); free up space, or set OUTLAST_STATE to a "

@@ -1,4 +1,4 @@
-"""Which settings of a cluster file an export holds. Any other that the user stated is reported as not exported."""
+"""Tracks which settings of a cluster file an export covers. Other settings that the user made are reported."""
 
 from __future__ import annotations
 
@@ -28,11 +28,13 @@ _REASONS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Coverage:
-    """What exported files hold of a cluster.
+    """The settings of a cluster that its exported files cover.
 
     Attributes:
-        held: Keys of the cluster file that they hold. Those of nodes are ``ROLES``, ``PRIORITIES`` and ``TAGS``.
-        gaps: What they lack or change of those keys, as reasons by key. A key may be nested: ``pgpool.port``.
+        held: The cluster file's keys that are exported. Per-node keys are named by ``ROLES``, ``PRIORITIES``
+            and ``TAGS``.
+        gaps: The reason, by key, for each part of those settings that the files omit or change. A key may be
+            nested, like ``pgpool.port``.
     """
 
     held: Iterable[str] = ()
@@ -43,7 +45,7 @@ class Coverage:
 
 
 def not_exported(spec: ClusterSpec, coverage: Coverage) -> dict[str, str]:
-    """Return the reason, by key, for each setting that differs from its default and that the files do not hold."""
+    """Return the reason, by key, for each non-default setting that the exported files do not cover."""
     held = {*_ALWAYS_HELD, *_OF_AN_IMPORT, *coverage.held}
     missing = {key: _REASONS.get(key, _NO_PLACE) for key in _stated_keys(spec) if key not in held}
     return missing | dict(coverage.gaps)

@@ -1,4 +1,7 @@
-"""A cluster's configuration in the formats of its own programs, for the user's machines. No file has a password."""
+"""Exports a cluster's configuration in its programs' own formats, for use on the user's machines.
+
+No exported file contains a password.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _NOT_TEXT_IN_YAML_1_1: Final = re.compile(
 
 @runtime_checkable
 class HasConfigFiles(Protocol):
-    """A system that ``outlast export config`` can write."""
+    """A system whose configuration ``outlast export config`` can export."""
 
     def config_files(self, spec: ClusterSpec) -> Mapping[str, str]:
         """Return its files by name. Raises UnavailableError for a setting that works only in a lab."""
@@ -35,28 +38,30 @@ class HasConfigFiles(Protocol):
 
 @runtime_checkable
 class HasConfigCoverage(Protocol):
-    """A system that knows which settings its ``config_files`` hold."""
+    """A system that reports which settings its ``config_files`` cover."""
 
     def config_coverage(self, spec: ClusterSpec) -> Coverage:
-        """Return what its files hold of a cluster."""
+        """Return which of the cluster's settings the exported files cover."""
         ...
 
 
 @runtime_checkable
 class HasServiceFiles(Protocol):
-    """A service that ``outlast export config`` can write."""
+    """A service whose configuration ``outlast export config`` can export."""
 
     def config_files(self, spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> Mapping[str, str]:
-        """Return its files by name. metrics: whether to turn on its endpoint for Prometheus."""
+        """Return its files by name. If ``metrics`` is true, they enable its Prometheus endpoint."""
         ...
 
 
 def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
-    """Return the files of a cluster's system and services by name. Raises UnavailableError if there are none.
+    """Return the configuration files of a cluster's system and services, by name.
 
     Args:
-        spec: The cluster.
-        metrics: Whether services serve metrics to Prometheus, which not every build of them can.
+        metrics: Whether services expose Prometheus metrics. Not every build of a service supports that.
+
+    Raises:
+        UnavailableError: The cluster cannot be exported, or has no files to export.
     """
     if spec.traits.runs_user_files:
         raise UnavailableError(
@@ -93,7 +98,7 @@ def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
 
 
 def config_omissions(spec: ClusterSpec) -> dict[str, str]:
-    """Return the settings that ``config_files`` does not hold, as reasons by key."""
+    """Return the reason, by key, for each setting that ``config_files`` does not export."""
     kind = system(spec.system)
     coverage = kind.config_coverage(spec) if isinstance(kind, HasConfigCoverage) else Coverage()
     held = {
@@ -113,7 +118,7 @@ def _exportable_services() -> dict[str, HasServiceFiles]:
 
 
 def yaml_text(document: Mapping[str, object]) -> str:
-    """Return a document as YAML that readers of version 1.1, as Patroni and Docker Compose are, read alike."""
+    """Return a document as YAML that YAML 1.1 parsers, such as Patroni's and Docker Compose's, read correctly."""
     yaml, out = YAML(), io.StringIO()
     yaml.default_flow_style = False
     yaml.width = 200
@@ -122,7 +127,7 @@ def yaml_text(document: Mapping[str, object]) -> str:
 
 
 def _quoted(value: object) -> object:
-    """Return a value with words quoted that YAML 1.1 takes for a switch or a number in base 60."""
+    """Quote the strings in a value that YAML 1.1 would read as a boolean or as a base-60 number."""
     if isinstance(value, Mapping):
         return {key: _quoted(below) for key, below in value.items()}
     if isinstance(value, list | tuple):

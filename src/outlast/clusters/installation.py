@@ -1,4 +1,4 @@
-"""What this installation of Outlast has of its optional parts, and what an earlier one has left on the machine."""
+"""Checks which optional parts of Outlast are installed, and what earlier releases left on this machine."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def optional_parts() -> list[Diagnosis]:
 
 
 def former_folders() -> list[Diagnosis]:
-    """Return what Holdfast, Outlast's former name, has left here: stored runs, labs, a cache, its distribution."""
+    """Report what remains of Holdfast, Outlast's former name: stored runs, labs, a cache, or the installed package."""
     found: list[tuple[str, str, str | None]] = []
     state, cache = former_state_folder(), default_folder("XDG_CACHE_HOME", ".cache", FORMER_NAME)
     if state.is_dir() and state != state_folder():

@@ -1,7 +1,7 @@
-"""Bring a cluster up in a new lab, and remove it. ``lookup.py`` finds it again.
+"""Starts a cluster in a new lab, and removes it. ``lookup.py`` finds a running lab again.
 
-A lab's directory is made first and removed last, so that the lab can be found and removed even if Outlast was killed:
-see ``hosts/state.py``.
+A lab's directory is created first and removed last, so that the lab can be found and removed even if Outlast
+was killed. See ``hosts/state.py``.
 """
 
 from __future__ import annotations
@@ -40,7 +40,12 @@ from outlast.systems.service import SERVICES
 
 @dataclass(frozen=True, slots=True)
 class BringUp:
-    """A cluster that has come up. writable_s, ready_s: seconds from nothing to the first write, and to healthy."""
+    """A cluster that has been started, and how long that took.
+
+    Attributes:
+        writable_s: The seconds from the start of the lab's creation until the cluster accepted writes.
+        ready_s: The seconds from the start of the lab's creation until the cluster was healthy.
+    """
 
     cluster: Cluster
     writable_s: float
@@ -48,7 +53,7 @@ class BringUp:
 
 
 def free_name(wanted: str) -> str:
-    """Return a name for a lab that no lab has: wanted, or wanted with a few random letters."""
+    """Return ``wanted`` if no lab has that name, or else ``wanted`` with a random suffix."""
     return wanted if not (labs_folder() / wanted).exists() else f"{wanted}-{secrets.token_hex(2)}"
 
 
@@ -60,8 +65,8 @@ def _taken(name: str) -> ConfigError:
 
 
 def missing_extra(spec: ClusterSpec) -> MissingExtraError | None:
-    """Return the error for a cluster whose optional packages are not installed; None for any other."""
-    # The extra of a system or a runtime has its name.
+    """Return an error if the cluster needs an extra that is not installed, or else None."""
+    # An extra has the same name as the system or runtime that needs it.
     needed = (spec.runtime, "tls" if spec.tls else "", spec.system)
     return next(filter(None, (missing(name) for name in needed if name in EXTRAS)), None)
 
@@ -77,9 +82,10 @@ def check_spec(spec: ClusterSpec) -> None:
 
 
 async def provide_programs(spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
-    """Fetch what the cluster needs, if allowed, and return the cluster to bring up in folder.
+    """Download the programs that the cluster needs, if that is allowed, and return the spec to start in ``folder``.
 
-    Raises UnavailableError if a program is still missing.
+    Raises:
+        UnavailableError: A program is still missing.
     """
     kind = system(spec.system)
     spec = await kind.prepare(spec, folder, progress)
@@ -91,10 +97,15 @@ async def provide_programs(spec: ClusterSpec, folder: Path, progress: Progress) 
 
 
 def _runtime_for(spec: ClusterSpec) -> runtimes.Runtime:
-    """Return what makes a cluster's lab. Raises UnavailableError for what it can't carry or give here."""
+    """Return the runtime that creates the cluster's lab.
+
+    Raises:
+        UnavailableError: The image is unusable, or the runtime cannot provide the requested disks or clocks
+            here.
+    """
     made_by = runtimes.runtime(spec.runtime)
     if spec.image:
-        runtimes.image_files(spec.image)  # an unusable image is refused as that, not as a missing program
+        runtimes.image_files(spec.image)  # report a bad image now, not later as a missing program
     if spec.disks and (reason := made_by.lacks(Ability.DISK)):
         raise UnavailableError(f"cannot use disks=on: {reason}")
     if spec.clocks and (reason := made_by.lacks(Ability.CLOCK)):
@@ -103,7 +114,7 @@ def _runtime_for(spec: ClusterSpec) -> runtimes.Runtime:
 
 
 def _left_out(spec: ClusterSpec) -> set[str]:
-    """Return the services that this machine cannot have: the cluster comes up without them."""
+    """Return the services that cannot run on this machine. The cluster starts without them."""
     return {
         service.name
         for service in spec.services
@@ -131,9 +142,11 @@ def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabP
 
 
 def pinned_ports(spec: ClusterSpec) -> dict[str, dict[int, int]]:
-    """Return, by member, at which port of the machine each of its own will be published, where the spec says.
+    """Return the ports that the spec fixes, as a mapping from member to {member's port: port on this machine}.
 
-    Raises UnavailableError for one that is in use and may not be another, before anything is made.
+    Raises:
+        UnavailableError: A fixed port is in use and is not listed in ``ports_if_free``. This is detected
+            before anything is created.
     """
     left_out = _left_out(spec)
     own = published_ports(spec)
@@ -162,7 +175,7 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
 
 
 def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
-    """Report the ports of the cluster file behind which no program listens."""
+    """Report the ports in the cluster file that none of the cluster's programs offers."""
     offered = published_ports(spec)
     for name, port in spec.ports.items():
         if name not in offered:
@@ -188,11 +201,15 @@ async def bring_up(
     keep: bool,
     passwords: Mapping[str, str] | None = None,
 ) -> BringUp:
-    """Bring a cluster up on a new lab. keep: it outlives this process once it is up; without, it ends with it.
-    passwords: the user's own, by role; the others are generated.
+    """Start a cluster in a new lab. After any failure or cancellation, nothing is left behind.
 
-    On any failure, and when cancelled, nothing stays. Raises ConfigError for a name in use, UnavailableError,
-    ClusterError, HostError.
+    Args:
+        keep: Whether the lab keeps running after this process exits.
+        passwords: The user's own passwords, by role. The others are generated.
+
+    Raises:
+        ConfigError: The name is in use.
+        UnavailableError, ClusterError, HostError: The cluster could not be started.
     """
     if ignored := ignored_section(spec) or refused_service_build(spec):
         raise UnsuitableError(ignored, key="cluster")
@@ -213,7 +230,7 @@ async def bring_up(
     plan = _lab_plan(spec, ports)
     try:
         lab = await made_by.create(folder, plan)
-    except FileExistsError as error:  # another process has made it since
+    except FileExistsError as error:  # another process created it after the check above
         raise _taken(name) from error
     lab.ports_if_free = frozenset(spec.ports_if_free)
     try:
@@ -257,10 +274,12 @@ async def _beside(cluster: Cluster, progress: Progress) -> None:
 
 @contextlib.asynccontextmanager
 async def dry_lab(spec: ClusterSpec) -> AsyncIterator[Cluster]:
-    """Yield a cluster that is not up, on a lab without hosts, to ask what could be done to it here.
+    """Yield a cluster that is not started, on a lab without hosts, to find out what could be done to it here.
 
-    The lab is real, because what the kernel lets this user do is tried, not guessed. Raises UnavailableError when it
-    refuses labs altogether.
+    The lab is real, so that what the kernel allows this user to do is tested and not guessed.
+
+    Raises:
+        UnavailableError: The kernel does not allow labs at all.
     """
     async with empty_lab(spec.runtime, f"asked-{secrets.token_hex(4)}", LabPlan(spec.subnet)) as lab:
         credentials.generate(lab.folder, ())
@@ -270,7 +289,12 @@ async def dry_lab(spec: ClusterSpec) -> AsyncIterator[Cluster]:
 
 @contextlib.asynccontextmanager
 async def empty_lab(runtime: str, name: str, plan: LabPlan) -> AsyncIterator[Lab]:
-    """Yield a lab without hosts, and remove it after. Raises UnavailableError; ClusterError for what it leaves."""
+    """Yield a lab without hosts, and remove it afterwards.
+
+    Raises:
+        UnavailableError: The lab cannot be created here.
+        ClusterError: The removal left something behind.
+    """
     lab = await runtimes.runtime(runtime).create(lab_folder(name), plan)
     try:
         yield lab
@@ -282,16 +306,20 @@ async def empty_lab(runtime: str, name: str, plan: LabPlan) -> AsyncIterator[Lab
 async def temporary(
     spec: ClusterSpec, name: str, progress: Progress, *, keep: bool
 ) -> AsyncIterator[BringUp]:
-    """Bring a cluster up for the length of a with block, and remove it after, unless keep. name: wanted for its lab.
+    """Start a cluster for the duration of the block, and remove it afterwards unless ``keep`` is true.
 
-    Raises ClusterError when something of it is left behind.
+    Args:
+        name: The preferred name for the lab. It gets a random suffix if it is taken.
+
+    Raises:
+        ClusterError: The removal left something behind.
     """
     try:
         up = await bring_up(spec, name, progress, keep=keep)
     except ConfigError:
         if not lab_folder(name).exists():
             raise
-        # Several that begin at once have found the same name free.
+        # Another process that started at the same time has taken the name.
         name = f"{name}-{secrets.token_hex(2)}"
         up = await bring_up(spec, name, progress, keep=keep)
     try:

@@ -1,7 +1,7 @@
-"""Labs that are up, found again: by every command that works on one.
+"""Finds running labs, for every command that works on an existing lab.
 
-What a cluster is (models, systems, drivers) is imported where one is attached: who only opens a lab, to run a program
-there or to read its passwords, does not wait for that.
+The cluster code (models, systems and drivers) is imported only inside the functions that need it. A command
+that only opens a lab, to run a program in it or to read its passwords, therefore starts faster.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
 SPEC_NAME: Final = "cluster.json"
 LOOK: Final = "look"
-"""What may be done to any cluster."""
+"""The action of only observing a cluster, which is allowed on any cluster."""
 RESTORED_MARK: Final = "restored.json"
-"""On the host of a restored server: what it is."""
+"""A file on the host of a server that was restored from a backup. It describes that server."""
 
 _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9_.-]{0,40}[a-z0-9])?")
 
@@ -39,7 +39,7 @@ def labs() -> tuple[str, ...]:
 
 
 def is_attached(name: str) -> bool:
-    """Return whether a lab is the record of a cluster that is not ours."""
+    """Return whether a lab represents an attached cluster, which is one that Outlast did not create."""
     try:
         return runtimes.adopter(saved_lab(labs_folder() / name)["runtime"]) is not None
     except HostError:
@@ -47,7 +47,7 @@ def is_attached(name: str) -> bool:
 
 
 def lab_folder(name: str) -> Path:
-    """Return where the lab of that name is or would be. Raises ConfigError for a name that can't be one."""
+    """Return the directory for a lab name, whether or not it exists. Raises ConfigError if the name is invalid."""
     if not _NAME.fullmatch(name):
         raise ConfigError(
             f"invalid lab name {name!r}",
@@ -57,23 +57,25 @@ def lab_folder(name: str) -> Path:
 
 
 def _is_temporary(name: str) -> bool:
-    """Return whether a lab ends with the drill, suite or test that made it."""
+    """Return whether a lab ends together with the drill, suite or test that created it."""
     try:
         return not saved_lab(labs_folder() / name)["released"]
-    except HostError:  # just being made, or being removed
+    except HostError:  # the lab is being created or removed
         return True
 
 
 def labs_to_show() -> tuple[str, ...]:
-    """Return the names of all labs, a person's own first, then those of drills and suites that run."""
+    """Return the names of all labs: first the user's own, then the temporary labs of running drills and suites."""
     return tuple(sorted(labs(), key=_is_temporary))
 
 
 def the_lab(name: str | None) -> str:
-    """Return the name of an existing lab; without a name, of the only one.
+    """Return ``name`` if that lab exists. If ``name`` is None, return the name of the only lab.
 
-    A lab that a drill or suite made for itself counts only when the person has none of their own.
-    Raises ConfigError when there is none of that name, or there are several to choose from.
+    A temporary lab of a drill or a suite is considered only if the user has no lab of their own.
+
+    Raises:
+        ConfigError: The lab does not exist, or no name was given and there is not exactly one lab.
     """
     there = labs()
     if name is not None:
@@ -93,10 +95,15 @@ def the_lab(name: str | None) -> str:
 
 
 def open_lab(name: str | None, act: str = "") -> OwnLab:
-    """Return a lab that is up, without its cluster; without a name, the only one.
+    """Return a running lab without loading its cluster. If ``name`` is None, return the only lab.
 
-    act: what is to be done to a cluster that is not ours, if it is one: LOOK, or what a person can allow; "": nothing
-    may be. Raises ConfigError as the_lab does, UnavailableError when the lab has ended and for what is not allowed.
+    Args:
+        act: The intended action, which matters only for an attached cluster. It is ``LOOK`` or an action that
+            the user can allow. With "", an attached cluster is always rejected.
+
+    Raises:
+        ConfigError: See ``the_lab``.
+        UnavailableError: The lab is no longer running, or the action is not allowed.
     """
     name = the_lab(name)
     lab = runtimes.open_lab(lab_folder(name))
@@ -108,9 +115,10 @@ def open_lab(name: str | None, act: str = "") -> OwnLab:
 
 
 def read_document(lab: Lab) -> dict[str, Any]:
-    """Return the cluster of a lab as its document (config/serialise.py), for who needs no more than names.
+    """Return a lab's cluster as a plain document (see ``config/serialise.py``), for callers that need only names.
 
-    Raises UnavailableError when the lab is not complete yet.
+    Raises:
+        UnavailableError: The lab has not finished starting.
     """
     try:
         document: dict[str, Any] = json.loads((lab.folder / SPEC_NAME).read_bytes())
@@ -127,9 +135,15 @@ def _incomplete(name: str) -> UnavailableError:
 
 
 def attach(name: str | None, act: str = "") -> Cluster:
-    """Return the cluster of a lab that is up; without a name, of the only one. act: see open_lab.
+    """Return the cluster of a running lab. If ``name`` is None, use the only lab.
 
-    Raises ConfigError as the_lab does, UnavailableError when the lab has ended or is not complete yet.
+    Args:
+        act: See ``open_lab``.
+
+    Raises:
+        ConfigError: See ``the_lab``.
+        UnavailableError: The lab is no longer running or has not finished starting, or the action is not
+            allowed.
     """
     from outlast.config import read_stored_cluster
     from outlast.systems.registry import system
@@ -144,7 +158,7 @@ def attach(name: str | None, act: str = "") -> Cluster:
 
 
 def reload(cluster: Cluster) -> Cluster:
-    """Return a cluster with the nodes it has now: the same, unless an operator has changed it meanwhile."""
+    """Return the cluster with its current nodes. This is the same object unless the stored spec has changed."""
     from outlast.config import read_stored_cluster
 
     path = cluster.lab.folder / SPEC_NAME
@@ -158,12 +172,12 @@ def reload(cluster: Cluster) -> Cluster:
 
 
 def keep_spec(cluster: Cluster) -> None:
-    """Write down what a lab's cluster is now, after an operator has changed it, for every later attach."""
+    """Store the cluster's current spec after an operator has changed it, so that later ``attach`` calls see it."""
     write_spec(cluster.lab.folder, cluster.spec)
 
 
 def write_spec(folder: Path, spec: ClusterSpec) -> None:
-    """Write down what the cluster of the lab in folder is."""
+    """Store a spec in the directory of its lab."""
     from outlast.config import to_document
 
     write_atomic(folder / SPEC_NAME, json.dumps(to_document(spec)))

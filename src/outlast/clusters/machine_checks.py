@@ -1,4 +1,7 @@
-"""``outlast doctor``: whether this machine has what Outlast and each system need. A trial lab tests the kernel."""
+"""``outlast doctor``: checks that this machine has what Outlast and each system need.
+
+The kernel's features are tested by starting a temporary lab.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ _PYTHON_MIN: Final = (3, 11)
 
 
 async def examine_machine() -> list[Diagnosis]:
-    """Return what is found, missing and known bad here. Takes a few seconds and leaves nothing behind."""
+    """Run all checks of this machine. This takes a few seconds and leaves nothing behind."""
     tried = await _try_lab() if sys.platform == "linux" else []
     if tried and is_well(tried):
         tried += [found for kind in SYSTEMS.values() for found in await _try_system(kind)]
@@ -47,7 +50,7 @@ async def examine_machine() -> list[Diagnosis]:
 
 
 def _platform() -> list[Diagnosis]:
-    """Say whether this is a Linux at all, and whose: labs are made of its namespaces."""
+    """Check that this machine runs Linux, natively or in WSL2, because labs are built from Linux namespaces."""
     kernel = platform.release()
     if sys.platform != "linux":
         name = {"darwin": "macOS", "win32": "Windows"}.get(sys.platform, sys.platform)
@@ -81,7 +84,7 @@ def _python() -> list[Diagnosis]:
 
 
 async def _try_lab() -> list[Diagnosis]:
-    """Start a lab, ask it what the kernel lets it do, and remove it."""
+    """Start a lab, test which kernel features it can use, and remove it."""
     folder = labs_folder() / f"doctor-{secrets.token_hex(3)}"
     try:
         lab = await runtimes.runtime(runtimes.NETNS).create(folder, LabPlan(TRIAL_SUBNET))
@@ -161,7 +164,7 @@ async def _try_system(kind: System[Any]) -> list[Diagnosis]:
 
 
 def _systems() -> list[Diagnosis]:
-    """Run the checks of every system. One that several systems share runs once."""
+    """Run the checks of every system. A check that several systems share runs once."""
     owners = {check: kind for kind in SYSTEMS.values() for check in kind.machine_checks}
     diagnoses = []
     for check, kind in owners.items():
@@ -179,7 +182,7 @@ def _failed(kind: System[Any], error: Exception) -> Diagnosis:
 
 
 def _programs() -> list[Diagnosis]:
-    """Look for Debian's programs: without one, what needs it is refused, and everything else works."""
+    """Check for the programs that come from system packages. A missing one disables only the features that need it."""
     diagnoses = []
     for name, about in sorted(PROGRAMS.items(), key=lambda entry: entry[1].rank):
         try:

@@ -1,7 +1,8 @@
-"""Watches a cluster during a run: what each node and the consensus store show, over time.
+"""Observes a cluster during a run, and records the state of each node and of the consensus store over time.
 
-Probes take Outlast's own way into the lab, which no network fault cuts. An observation is therefore what a node
-reports about itself, whether or not others can reach it. Each cluster supplies its probe (``systems/probes.py``).
+Probes use Outlast's own path into the lab, which network faults do not affect. An observation is therefore
+what a node reports about itself, whether or not other nodes can reach it. Each cluster supplies its own probe
+(see ``systems/probes.py``).
 """
 
 from __future__ import annotations
@@ -27,18 +28,20 @@ from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
 CALM_SAMPLE_S: Final = 0.25
-"""Between two queries of a standby or the DCS while nothing changes. A primary is always sampled at the full rate:
-what its commits wait for explains lost writes."""
+"""The interval between queries of a standby or the DCS while nothing changes.
+
+A primary is always sampled at the full rate, because what its commits wait for can explain lost writes.
+"""
 CALM_AFTER_NS: Final = 3 * NS_PER_S
 LOOK_SHARE: Final = 4.0
-"""A pause is at least this many times as long as the probe before it."""
+"""The pause after a probe is at least this many times as long as the probe took."""
 MEMBERS_EVERY_S: Final = 0.5
 OBSERVATIONS_MAX: Final = 1_000_000
 
 
 @runtime_checkable
 class DetachesNodes(Protocol):
-    """Has a balancer that may stop sending clients to a node, even one that streams."""
+    """A cluster whose load balancer can stop sending clients to a node, even to one that is streaming."""
 
     def attached_nodes(self) -> Mapping[str, bool]:
         """Return for each node whether the balancer sends clients to it."""
@@ -46,7 +49,11 @@ class DetachesNodes(Protocol):
 
 
 class Observer:
-    """Collects observations while it runs. keep_s: how often a state that does not change is kept."""
+    """Collects observations of a cluster in the background.
+
+    Args:
+        keep_s: The minimum interval between stored observations of an unchanged state.
+    """
 
     def __init__(self, cluster: Cluster, keep_s: float = 0.5) -> None:
         self._cluster = cluster
@@ -60,7 +67,7 @@ class Observer:
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Observe for the length of a with block."""
+        """Observe the cluster until the block ends."""
         cluster, nodes = self._cluster, [node.name for node in self._cluster.spec.nodes]
         watches: list[Callable[[], Awaitable[None]]] = []
         if isinstance(cluster, Observable):
@@ -80,19 +87,19 @@ class Observer:
             await stop_polling(*tasks)
 
     def look_closely(self) -> None:
-        """Keep every sample from now on: the time at which a node rejoins must be exact."""
+        """Store every sample from now on, so that the time at which a node rejoins is exact."""
         self._keep_ns = 0
 
     def answering(self) -> int:
-        """Return how many nodes answered when they were last asked."""
+        """Return how many nodes responded to their latest probe."""
         return sum(1 for seen in self.latest() if seen.role)
 
     def latest(self) -> list[NodeObservation]:
-        """Return the last observation that was kept of each node."""
+        """Return the latest stored observation of each node."""
         return [seen for (source, _), seen in self._last.items() if source == "node"]
 
     def note(self, seen: NodeObservation) -> None:
-        """Keep an observation if it shows a change, or if the last of its kind is old enough."""
+        """Store an observation if it shows a change, or if the last one of its source and node is old enough."""
         key = (seen.source, seen.node)
         last = self._last.get(key)
         changed = last is None or (last.role, last.timeline, last.state, last.durability) != (
@@ -109,7 +116,10 @@ class Observer:
             self._last[key] = seen
 
     def note_lag(self, standby: str, state: str, lag_s: float, lag_bytes: int | None) -> None:
-        """Note how far behind a standby is. The longest lag of the samples that are dropped goes into the next."""
+        """Record a standby's replication lag.
+
+        If samples are dropped, the next stored one carries their highest ``lag_s``, so that no peak is lost.
+        """
         lag_s = max(lag_s, self._longest.get(standby, 0.0))
         kept = len(self.observations)
         self.note(
@@ -118,11 +128,16 @@ class Observer:
         self._longest[standby] = 0.0 if len(self.observations) > kept else lag_s
 
     def note_latency(self, probe_s: float) -> None:
-        """Note how long a server took to answer."""
+        """Record how long a server took to answer a probe."""
         self.look_s = max(self.look_s, probe_s)
 
     async def pause(self, *, may_slow_down: bool = False) -> None:
-        """Wait until a node's next sample: briefly after any change, and while every sample is kept."""
+        """Sleep until a node's next sample.
+
+        Args:
+            may_slow_down: Allows the longer interval, unless something has changed recently or every sample
+                is being stored.
+        """
         await asyncio.sleep(self._calm_pause_s() if may_slow_down else SAMPLE_S)
 
     def _calm_pause_s(self) -> float:
@@ -130,7 +145,7 @@ class Observer:
         return CALM_SAMPLE_S if is_calm else SAMPLE_S
 
     async def _watch_view(self, nodes: Collection[str]) -> None:
-        """Note what the view shows of each node, for a cluster that has no probe of its own."""
+        """Record each node's state from the cluster's view, for a cluster that has no probe of its own."""
         while True:
             start = now_ns()
             for view in (await self._cluster.view()).nodes:
@@ -139,9 +154,9 @@ class Observer:
             await asyncio.sleep(max(SAMPLE_S, LOOK_SHARE * seconds_between(start, now_ns())))
 
     async def _watch_store(self, store: HasLeaderRecord) -> None:
-        """Note who is to lead: role ``primary`` for that node, "" for one that is to lead no longer.
+        """Record which node holds the leader key: role ``primary`` for the holder, and "" for a node that lost it.
 
-        A slow probe is made less often, so that probing never loads the machine.
+        A slow probe is repeated less often, so that probing does not overload the machine.
         """
         last = ""
         while True:
@@ -159,7 +174,7 @@ class Observer:
             await asyncio.sleep(max(self._calm_pause_s(), LOOK_SHARE * seconds_between(start, now_ns())))
 
     async def _watch_balancer(self, cluster: DetachesNodes) -> None:
-        """Note each change of a node between the states ``attached`` and ``detached``."""
+        """Record each change of a node between the states ``attached`` and ``detached``."""
         last: dict[str, bool] = {}
         while True:
             for node, attached in cluster.attached_nodes().items():
@@ -170,7 +185,7 @@ class Observer:
             await asyncio.sleep(SAMPLE_S)
 
     async def _watch_members(self, store: HasConsensus) -> None:
-        """Note which member leads the consensus store, role ``leader``; "" while none does."""
+        """Record which member leads the consensus store, with role ``leader``. The role is "" while there is none."""
         while True:
             start = now_ns()
             with contextlib.suppress(OSError, TimeoutError):
@@ -178,7 +193,7 @@ class Observer:
             await asyncio.sleep(max(MEMBERS_EVERY_S, LOOK_SHARE * seconds_between(start, now_ns())))
 
     def _note_leader(self, leader: str) -> None:
-        """Keep a leader of the store when it is another than before."""
+        """Record the leader of the consensus store if it has changed."""
         before = self._last.get(("consensus", ""))
         if before is None or before.node != leader:
             seen = NodeObservation(now_ns(), leader, "consensus", "leader" if leader else "", 0, 0)

@@ -40,7 +40,7 @@ _NUMBERED: Final = re.compile(r"(?P<stem>.*[^0-9])(?P<number>[0-9]+)")
 
 @contextlib.contextmanager
 def one_operator(cluster: Cluster) -> Iterator[None]:
-    """Hold a lab for one change at a time. Raises ClusterError when another command changes it now."""
+    """Lock a lab so that only one command changes it at a time. Raises ClusterError if it is already locked."""
     with (cluster.lab.folder / LOCK).open("w") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -59,7 +59,7 @@ def known(cluster: Cluster, node: str) -> None:
 
 
 def known_member(cluster: Cluster, name: str) -> None:
-    """Raise ConfigError for what is not a member of the cluster, or has no process that could be stopped."""
+    """Raise ConfigError unless ``name`` is a member of the cluster and has a process that can be stopped."""
     names = [member.name for member in cluster.spec.members()]
     if name not in names or name not in cluster.lab.hosts:
         raise ConfigError(f"unknown node {name}", hint=f"nodes: {', '.join(names)}")
@@ -68,7 +68,10 @@ def known_member(cluster: Cluster, name: str) -> None:
 
 
 def next_name(spec: ClusterSpec, neighbours: Sequence[ClusterSpec] = ()) -> str:
-    """Return a name for one more node: the last one's, with the next number that is free in the neighbours too."""
+    """Return a name for a new node: the prefix of the last numbered node, followed by the next free number.
+
+    The name is not in use in the neighbouring clusters either.
+    """
     matches = [match for node in spec.nodes if (match := _NUMBERED.fullmatch(node.name))]
     taken = {member.name for cluster in (spec, *neighbours) for member in cluster.members()}
     stem = matches[-1]["stem"] if matches else "pg-node-"
@@ -88,12 +91,17 @@ async def add_node(
     priority: int | None = None,
     neighbours: Sequence[ClusterSpec] = (),
 ) -> NodeView:
-    """Add a node, by default with the next name, and return what it shows once it streams.
+    """Add a node, and return its view once it is streaming. A failure leaves nothing behind.
 
-    neighbours: the other clusters of the same file, whose names, addresses and ports the node must not take.
+    Args:
+        name: The node's name, or None for the result of ``next_name``.
+        neighbours: The other clusters in the same file. The node must not take their names, addresses or
+            ports.
 
-    A failure leaves nothing behind. Raises ConfigError for a name or port in use, UnavailableError where the system
-    can't, ClusterError when it does not come to stream.
+    Raises:
+        ConfigError: The name or the port is in use.
+        UnavailableError: The system or the lab does not support adding a node.
+        ClusterError: The node did not start streaming.
     """
     if not isinstance(cluster, Resizable):
         raise UnavailableError(f"{cluster.spec.system} does not support adding a node to a running cluster")
@@ -133,7 +141,7 @@ async def add_node(
         if port is not None:
             _check_free(wanted, port)
         cluster.spec = after
-        keep_spec(cluster)  # first, so that a tool that is killed now leaves a node that remove-node knows
+        keep_spec(cluster)  # store it first, so that remove-node knows the node if Outlast is killed
         try:
             progress(f"cloning {wanted} from the primary")
             await cluster.add_node(next(node for node in after.nodes if node.name == wanted))
@@ -165,7 +173,7 @@ def _require_one_site(cluster: Cluster) -> None:
 
 
 def _check_free(name: str, port: int) -> None:
-    """Raise ConfigError when a port is in use, before anything is made."""
+    """Raise ConfigError if the port is in use. This is checked before anything is created."""
     try:
         bind_port(name, port).close()
     except UnavailableError as error:
@@ -173,7 +181,7 @@ def _check_free(name: str, port: int) -> None:
 
 
 async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
-    """Remove a standby from the cluster and the lab. Raises as Resizable.remove_node does."""
+    """Remove a standby from the cluster and the lab. See ``Resizable.remove_node`` for the errors."""
     _require_one_site(cluster)
     if not isinstance(cluster, Resizable):
         raise UnavailableError(
@@ -195,12 +203,12 @@ async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
         progress(f"removing {name}")
         await cluster.remove_node(name)
         keep_spec(cluster)
-        await apply_links(cluster)  # or the next host to get its address would inherit its links
+        await apply_links(cluster)  # otherwise, the next host with this address would inherit the links
         await refresh_services(cluster)
 
 
 async def reseed(cluster: Cluster, node: str, progress: Progress) -> None:
-    """Replace all data of a standby by a copy of the primary's. Raises as Reseedable.reseed does."""
+    """Replace a standby's data with a copy of the primary's. See ``Reseedable.reseed`` for the errors."""
     if not isinstance(cluster, Reseedable):
         raise UnavailableError(f"{cluster.spec.system} does not support reseeding a node")
     known(cluster, node)
@@ -210,7 +218,7 @@ async def reseed(cluster: Cluster, node: str, progress: Progress) -> None:
 
 
 async def set_maintenance(cluster: Cluster, node: str, on: bool, progress: Progress) -> None:
-    """Take a standby out for maintenance, or let it join again. Raises as Maintainable.set_maintenance does."""
+    """Put a standby into maintenance mode or take it out. See ``Maintainable.set_maintenance`` for the errors."""
     if not isinstance(cluster, Maintainable):
         raise UnavailableError(f"{cluster.spec.system} has no maintenance mode for nodes")
     known(cluster, node)
@@ -221,7 +229,7 @@ async def set_maintenance(cluster: Cluster, node: str, on: bool, progress: Progr
 
 
 async def set_paused(cluster: Cluster, on: bool, progress: Progress) -> None:
-    """Have the manager do nothing by itself, or act again. Raises as Pausable.set_paused does."""
+    """Pause or resume the cluster manager's automatic actions. See ``Pausable.set_paused`` for the errors."""
     if not isinstance(cluster, Pausable):
         raise UnavailableError(
             f"{cluster.spec.system} does not support pausing a cluster",
@@ -237,10 +245,14 @@ async def set_paused(cluster: Cluster, on: bool, progress: Progress) -> None:
 async def restart_all(
     cluster: Cluster, members: Sequence[str], progress: Progress, *, primary_first: bool = False
 ) -> list[str]:
-    """Restart members one after another, each only when the cluster is healthy, and return their order.
+    """Restart members one at a time, wait for a healthy cluster after each, and return the order that was used.
 
-    Members of the consensus store and services come first, the primary last unless told otherwise. Raises ConfigError
-    for what has nothing to restart, UnavailableError where a server can't be.
+    Services and members of the consensus store are restarted before the database nodes. The primary is the
+    last of the nodes, or the first if ``primary_first`` is true.
+
+    Raises:
+        ConfigError: A member is unknown or has no process to restart.
+        UnavailableError: The system cannot restart a server on request.
     """
     nodes = [node.name for node in cluster.spec.nodes]
     others = [name for name in members if name not in nodes]

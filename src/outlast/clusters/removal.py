@@ -1,6 +1,6 @@
-"""The end of a lab: taken down whatever state it is in, with a look for what it left.
+"""Removes a lab, whatever state it is in, and checks that nothing is left behind.
 
-Apart from lifecycle.py, because who removes a lab need not know what a cluster is.
+This is separate from ``lifecycle.py``, so that removing a lab does not require importing the cluster code.
 """
 
 from __future__ import annotations
@@ -25,7 +25,12 @@ GONE_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Removal:
-    """A lab that was taken down. removed: what it was made of; residue: what is left, [] as it should be."""
+    """The result of removing a lab.
+
+    Attributes:
+        removed: What the lab consisted of.
+        residue: What was left behind. It should be empty.
+    """
 
     lab: str
     removed: tuple[str, ...]
@@ -33,7 +38,7 @@ class Removal:
 
 
 async def take_down(name: str) -> Removal:
-    """Remove a lab, whatever state it is in, and look for what it left. Raises HostError when it won't end."""
+    """Remove a lab, whatever state it is in, and check for leftovers. Raises HostError if it cannot be stopped."""
     folder = lab_folder(name)
     if not folder.exists():
         there = ", ".join(labs()) or "none"
@@ -42,9 +47,7 @@ async def take_down(name: str) -> Removal:
     try:
         lab = runtimes.open_lab(folder)
     except HostError:
-        lab = runtimes.remains(
-            folder
-        )  # made so recently that nothing was written down yet, or it does not answer
+        lab = runtimes.remains(folder)  # the lab has not stored its state yet, or does not respond
     removed = [
         *([f"{len(census.processes)} processes"] if census.processes else []),
         *([f"{len(census.namespaces)} namespaces"] if census.namespaces else []),
@@ -62,16 +65,17 @@ async def take_down(name: str) -> Removal:
     left += await lab.leftovers()
     residue = find_residue(census)
     deadline = scaled_deadline_ns(GONE_TIMEOUT_S)
-    while residue and now_ns() < deadline:  # the kernel takes namespaces apart after their last process
+    # the kernel frees a namespace only some time after its last process exits
+    while residue and now_ns() < deadline:
         await asyncio.sleep(0.01)
         residue = find_residue(census)
     return Removal(name, tuple(removed), (*residue, *left))
 
 
 async def sweep() -> list[Removal]:
-    """Remove labs that were tied to a tool which has died: their init is gone, their folder is not.
+    """Remove orphaned labs, whose owning process has died. Their init is gone, but their directory remains.
 
-    Where another process sweeps at this moment nothing is done.
+    This does nothing if another process is already sweeping.
     """
     swept: list[Removal] = []
     with (state_folder() / "sweep.lock").open("w") as lock:

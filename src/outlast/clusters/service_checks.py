@@ -12,7 +12,7 @@ from outlast.systems.base import Cluster, ClusterView, Role
 
 
 async def beside(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """A proxy, balancer or exporter that has a host and does not serve: with its own last words."""
+    """Report each proxy, load balancer or exporter that has a host but is not serving, with the end of its logs."""
     shown = {view.name: view for view in await service_registry.service_views(cluster)}
     shown |= {node.name: node for node in view.nodes if node.role is Role.BALANCER}
     wrong: list[Problem] = []

@@ -35,7 +35,7 @@ HEALTHY_TIMEOUT_S: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class BalancerView:
-    """A balancer as ``status`` prints it. Ports: published on 127.0.0.1, None for what it has not."""
+    """A load balancer as ``status`` prints it. Each port is published on 127.0.0.1, or is None if there is none."""
 
     name: str
     address: str
@@ -46,13 +46,13 @@ class BalancerView:
 
 
 def find_service(kind: str) -> Service | None:
-    """Return the kind of service of that name; None for one that a system runs itself."""
+    """Return the service kind with this name, or None if it is unknown or a system runs it itself."""
     found = SERVICES.get(kind)
     return found if found is not None and found.owner is None else None
 
 
 def absence_reason(spec: ClusterSpec, service: ServiceSpec) -> str | None:
-    """Return why a cluster comes up without one of its services, or None if the service runs."""
+    """Return why a cluster starts without one of its services, or None if the service runs."""
     kind = SERVICES.get(service.kind)
     owner = "another version of Outlast" if kind is None else kind.owner
     if kind is None or owner not in (None, spec.system):
@@ -61,7 +61,7 @@ def absence_reason(spec: ClusterSpec, service: ServiceSpec) -> str | None:
 
 
 def published_ports(spec: ClusterSpec) -> dict[str, int]:
-    """Return all that a cluster publishes, by NAME or NAME/PURPOSE: the port on the member's own host."""
+    """Return every port that a cluster publishes, as a mapping from NAME or NAME/PURPOSE to the member's own port."""
     ports = dict(system(spec.system).ports(spec))
     for service in spec.services:
         kind = find_service(service.kind)
@@ -74,7 +74,7 @@ def _ports(service: ServiceSpec, kind: Service) -> dict[str, int]:
 
 
 def service_of(cluster: Cluster, name: str) -> tuple[ServiceSpec, Service] | None:
-    """Return the service of that name with its kind; None for what is none, or belongs to the system itself."""
+    """Return a service's spec and kind, or None if the member is not a service or the system runs it itself."""
     for service in cluster.spec.services:
         if service.name == name and (kind := find_service(service.kind)) is not None:
             return service, kind
@@ -82,11 +82,13 @@ def service_of(cluster: Cluster, name: str) -> tuple[ServiceSpec, Service] | Non
 
 
 async def start_services(cluster: Cluster, progress: Progress) -> None:
-    """Give each service of the spec its host, start it and publish its ports; one that can't run here is left out.
+    """Create a host for each service, start the service and publish its ports. Skip those that cannot run here.
 
-    Raises ClusterError when one does not start, UnavailableError when a port is in use.
+    Raises:
+        ClusterError: A service did not start.
+        UnavailableError: A port is in use.
     """
-    # One after another: a service may lead through an earlier one.
+    # Start them in order, because a service may forward connections to an earlier one.
     for service in cluster.spec.services:
         if reason := absence_reason(cluster.spec, service):
             progress(_SkippedStep(f"skipping {service.name}: {reason}"))
@@ -102,7 +104,10 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
 
 
 async def _publish(lab: Lab, name: str, service: ServiceSpec, port: int, pinned: int | None) -> None:
-    """Publish a service's port where the spec pins it, or else at a free one: for a page, the next to its own."""
+    """Publish a service's port at the port that the spec fixes, or else at a free one.
+
+    A service with a web page gets its usual port number if that is free, or else the next free one.
+    """
     if pinned is None and SERVICES[service.kind].page is not None:
         for usual in range(port, port + PORTS_TRIED):
             with contextlib.suppress(UnavailableError):
@@ -112,7 +117,7 @@ async def _publish(lab: Lab, name: str, service: ServiceSpec, port: int, pinned:
 
 
 async def refresh_services(cluster: Cluster) -> None:
-    """Tell the services which nodes there are, after one was added or removed. Raises ClusterError."""
+    """Update the services' lists of nodes after a node was added or removed. Raises ClusterError."""
     for service in cluster.spec.services:
         host = cluster.lab.hosts.get(service.name)
         kind: object = find_service(service.kind)
@@ -121,7 +126,7 @@ async def refresh_services(cluster: Cluster) -> None:
 
 
 async def start_member(cluster: Cluster, name: str) -> None:
-    """Start what belongs on a member's host and does not run there; the host is on."""
+    """Start those of a member's programs that are not running. Its host must be powered on."""
     entry = service_of(cluster, name)
     if entry is None:
         await cluster.start_node(name)
@@ -138,9 +143,13 @@ async def _start_on_request(cluster: Cluster, name: str) -> None:
 
 
 async def restart_member(cluster: Cluster, name: str) -> None:
-    """End all that runs on a member's host in order, start it again, and wait until it is healthy.
+    """Stop a member's processes cleanly, start them again, and wait until the member is healthy.
 
-    For services, and for members of a system that hold no rows. Raises ClusterError when it does not come back.
+    Processes that do not exit in time are killed. This is for services, and for members that do not run the
+    database.
+
+    Raises:
+        ClusterError: The member did not come back.
     """
     host = cluster.lab.hosts[name]
 
@@ -171,7 +180,7 @@ async def restart_member(cluster: Cluster, name: str) -> None:
 
 
 def process_names(cluster: Cluster, name: str) -> tuple[str, ...]:
-    """Return the processes of a member that can be told apart."""
+    """Return the names of a member's processes that can be targeted individually."""
     entry = service_of(cluster, name)
     if entry is not None:
         return entry[1].processes
@@ -179,7 +188,7 @@ def process_names(cluster: Cluster, name: str) -> tuple[str, ...]:
 
 
 async def process_ids(cluster: Cluster, name: str, process: str) -> list[int]:
-    """Return the pids of a process of a member, in its host's namespace; [] when it does not run."""
+    """Return the pids of a member's process in its host's namespace, or [] if it is not running."""
     if service_of(cluster, name) is not None:
         running = await cluster.lab.hosts[name].processes()
         return [info.pid for info in running if info.name == process and info.state != "Z"]
@@ -200,13 +209,13 @@ def log_files(cluster: Cluster, name: str) -> Mapping[str, Path]:
 
 
 async def with_services(cluster: Cluster) -> ClusterView:
-    """Return what the cluster shows now, its services among the nodes."""
+    """Return the cluster's current view, with its services added to the nodes."""
     view, services = await asyncio.gather(cluster.view(), service_views(cluster))
     return replace(view, nodes=(*view.nodes, *services))
 
 
 async def service_views(cluster: Cluster) -> tuple[NodeView, ...]:
-    """Return what each service that has a host shows now, all asked at once."""
+    """Probe all services that have a host, concurrently, and return their views."""
 
     async def look(service: ServiceSpec, kind: Service) -> NodeView:
         healthy = await is_healthy(cluster, service, kind)
@@ -230,7 +239,7 @@ async def service_views(cluster: Cluster) -> tuple[NodeView, ...]:
 
 
 async def is_healthy(cluster: Cluster, service: ServiceSpec, kind: Service) -> bool:
-    """Return whether a service serves; one whose host is off or fails us does not."""
+    """Return whether a service is serving. It is not if its host is off or the probe fails."""
     try:
         return cluster.lab.hosts[service.name].is_on and await kind.is_healthy(cluster, service)
     except (OutlastError, OSError, TimeoutError):
@@ -238,7 +247,7 @@ async def is_healthy(cluster: Cluster, service: ServiceSpec, kind: Service) -> b
 
 
 def balancer_views(cluster: Cluster, view: ClusterView) -> tuple[BalancerView, ...]:
-    """Return the balancers among the nodes of what with_services saw."""
+    """Return the load balancers in a view that ``with_services`` returned."""
     published = {name: port.port for name, port in cluster.lab.published.items()}
     return tuple(
         BalancerView(

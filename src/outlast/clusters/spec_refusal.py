@@ -1,4 +1,4 @@
-"""Why a cluster's settings cannot take effect. ``validate``, ``import`` and bring-up all ask here."""
+"""Detects cluster settings that cannot take effect. ``validate``, ``import`` and bring-up share these checks."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def spec_refusal(spec: ClusterSpec) -> str | None:
 
 
 def ignored_section(spec: ClusterSpec) -> str | None:
-    """Return which setting belongs to a program that the cluster does not run, or None."""
+    """Return a message if a setting belongs to a program that the cluster does not run, or else None."""
     for key, value in spec.sections.items():
         section, owner = SECTIONS[key], SECTIONS.plugin_of(key)
         systems = owner.plugin.systems if owner and not section.is_shared else ()
@@ -44,7 +44,7 @@ def ignored_section(spec: ClusterSpec) -> str | None:
 
 
 def ignored_server_setting(spec: ClusterSpec) -> str | None:
-    """Return which of PostgreSQL's settings is stated for a cluster without PostgreSQL, or None."""
+    """Return a message if a cluster without PostgreSQL has a PostgreSQL setting, or else None."""
     if spec.traits.has_servers:
         return None
     for key in ("version", "production_version", "database", "user"):
@@ -55,7 +55,7 @@ def ignored_server_setting(spec: ClusterSpec) -> str | None:
 
 
 def refused_service_build(spec: ClusterSpec) -> str | None:
-    """Return why a service's program that ``bin`` names would not run, or None."""
+    """Return why a service binary that is named under ``bin`` would not be run, or None."""
     kinds = {service.kind for service in spec.services}
     for name in spec.bin:
         for kind, service in SERVICES.items():

@@ -1,4 +1,4 @@
-"""The operator action ``start``: start the processes that are missing on a host that is on."""
+"""The operator action ``start``, which starts the missing processes on a host that is powered on."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.systems.registry import system
 
 
 async def start_stopped(cluster: Cluster, member: str) -> None:
-    """Start what belongs on a member and does not run, unless a drill forbids that, and record what was started."""
+    """Start a member's stopped processes, unless the drill forbids that, and record what was started."""
     folder = cluster.lab.folder
     stopped = await _stopped(cluster, member)
     if stopped and not operator_log.allows(folder, "start", member):
@@ -23,7 +23,7 @@ async def start_stopped(cluster: Cluster, member: str) -> None:
 
 
 async def _stopped(cluster: Cluster, member: str) -> list[str]:
-    """Return the processes that do not run on a member and that nothing but Outlast would start."""
+    """Return a member's stopped processes that only Outlast would restart."""
     if maintenance.is_out(cluster.lab.hosts[member]):
         return []
     names = process_names(cluster, member)

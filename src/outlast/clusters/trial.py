@@ -1,4 +1,4 @@
-"""Checks that the Python libraries of a drill load on this machine."""
+"""Checks that the Python libraries that a drill needs can be imported on this machine."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _DRILL_MODULES: Final = "outlast.cli.experiments.drills, outlast.run.drill, outl
 
 
 def try_libraries() -> list[Diagnosis]:
-    """Import what a drill imports, in another process because a broken extension module can crash it."""
+    """Import a drill's modules in a subprocess, because a broken extension module can crash the interpreter."""
     command = [sys.executable, "-P", "-c", f"import {_DRILL_MODULES}"]
     try:
         done = subprocess.run(

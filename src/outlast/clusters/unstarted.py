@@ -1,7 +1,8 @@
-"""A cluster that has not been started, to ask what it will be able to do.
+"""A stub of a cluster that has not been started, for finding out what it will support.
 
-It is the system's own cluster class on a lab that only knows its hosts' names. Whatever is decided from a spec (its
-capabilities, routes and process names) is therefore decided by the code that decides it in a running lab.
+The stub is the system's real cluster class, attached to a lab that knows only its hosts' names and addresses.
+Everything that follows from the spec, such as capabilities, routes and process names, is therefore decided by
+the same code as in a running lab.
 """
 
 from __future__ import annotations
@@ -35,14 +36,14 @@ class PlannedNet:
     """The network of a lab that does not exist yet. Only a running lab can test what the kernel supports."""
 
     def unavailable(self, conditions: Conditions) -> None:
-        """Refuse nothing yet."""
+        """Return None: all link conditions are assumed to be available."""
 
     def unavailable_reset(self) -> None:
-        """Refuse nothing yet."""
+        """Return None: connection resets are assumed to be available."""
 
 
 class PlannedLab:
-    """The part of a Lab that is known from the spec. hosts: by name."""
+    """The part of a ``Lab`` that can be derived from the spec. ``hosts`` is keyed by name."""
 
     def __init__(self, folder: Path, spec: ClusterSpec, hosts: Mapping[str, PlannedHost]) -> None:
         self.name, self.runtime, self.folder, self.hosts = spec.name, spec.runtime, folder, hosts
@@ -50,12 +51,12 @@ class PlannedLab:
         self.net = PlannedNet()
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why its hosts will not have something on this machine, None when they will."""
+        """Return why the lab's hosts will lack an ability on this machine, or None if they will have it."""
         return runtimes.runtime(self.runtime).lacks(ability)
 
 
 def unstarted(spec: ClusterSpec, client_host: str) -> Cluster:
-    """Return the cluster of a spec, with a host for clients, without starting anything. Do not call its coroutines."""
+    """Return a stub of the cluster, with a client host, without starting anything. Do not call its coroutines."""
     left_out = {service.name for service in spec.services if absence_reason(spec, service)}
     with TemporaryDirectory(prefix="outlast-unstarted-") as name:
         folder = Path(name)

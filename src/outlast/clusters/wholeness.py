@@ -1,7 +1,8 @@
-"""Whether a cluster is healthy, by what each server holds and not only by what its manager reports.
+"""Decides whether a cluster is healthy from the state of each server, not only from what its manager reports.
 
-A primary lists a dead standby until a timeout, and a manager repeats what it heard last. So a cluster is healthy when
-its view is ready and it confirms that replication works (``ConfirmsHealth``), at two probes in a row.
+A primary keeps listing a dead standby until a timeout expires, and a manager reports the last state that it
+received. A cluster therefore counts as healthy only if its view is ready and it confirms that replication
+works (``ConfirmsHealth``), in two consecutive probes.
 """
 
 from __future__ import annotations
@@ -20,16 +21,20 @@ from outlast.systems.wait import wait_for
 LOOKS: Final = 2
 _RETRY_SHARE: Final = 0.1
 _RETRY_MAX_S: Final = 1.5
-"""Each check logs in to every server, so a long wait checks less often."""
+"""The longest pause between probes. Each probe logs in to every server, so the pause grows during a long wait."""
 APART_S: Final = 0.3
 RETRY_S: Final = 0.15
-"""Added to the pause after a probe that found the cluster unhealthy. Each probe logs in to every server."""
+"""The shortest pause after a probe that found the cluster unhealthy."""
 
 
 async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collection[str] = ()) -> float:
-    """Wait until the cluster is healthy; returns the seconds it took. Raises ClusterError at the time-out.
+    """Wait until the cluster is healthy, and return how many seconds that took.
 
-    without: members that need not be back, because a fault on them is never healed.
+    Args:
+        without: Members that do not have to come back, because they have a permanent fault.
+
+    Raises:
+        ClusterError: The timeout expired.
     """
     held, began_ns = 0, now_ns()
 
@@ -55,9 +60,9 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
 
 
 def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
-    """Return a view of the members other than those in without, ready if they are healthy and have one primary.
+    """Return the view without the members in ``without``. It is ready if the rest are healthy and have one primary.
 
-    A primary that is among those in without stays in the view: the others must then follow it.
+    The primary stays in the view even if it is in ``without``, because the other nodes must then follow it.
     """
     nodes = tuple(node for node in view.nodes if node.name not in without or node.name == view.primary)
     troubles = [leadership_trouble(nodes, view.primary)]

@@ -1,4 +1,4 @@
-"""The links between a cluster's zones, as rules that stay in force for as long as its lab is up."""
+"""Applies the conditions of the links between a cluster's zones, as network rules that last as long as the lab."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from outlast.systems.base import Cluster
 
 
 def zone_hosts(cluster: Cluster, zone: str) -> tuple[str, ...]:
-    """Return the members of a zone that have a host: a service that this machine cannot run has none."""
+    """Return the members of a zone that have a host. A service that this machine cannot run has none."""
     return tuple(name for name in cluster.spec.zones[zone] if name in cluster.lab.hosts)
 
 
 def usual_conditions(spec: ClusterSpec, link: Link) -> Conditions:
-    """Return what packets from one host to another meet while there is no fault."""
+    """Return the network conditions between two hosts when no fault is active."""
     zones = {zone for zone, names in spec.zones.items() if link.source in names or link.destination in names}
     ends = link_ends(spec.zones)
     return next(
@@ -24,7 +24,7 @@ def usual_conditions(spec: ClusterSpec, link: Link) -> Conditions:
 
 
 async def apply_links(cluster: Cluster) -> None:
-    """Put the cluster's links into force for its present members. Raises UnavailableError, HostError."""
+    """Apply the cluster's link conditions to its current members. Raises UnavailableError or HostError."""
     if not cluster.spec.zones:
         return
     net, ends = cluster.lab.net, link_ends(cluster.spec.zones)
