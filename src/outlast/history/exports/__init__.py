@@ -18,14 +18,17 @@ _WRITERS: Final[dict[str, Callable[[History, TextIO], tuple[str, ...]]]] = {
     "porcupine": write_porcupine,
 }
 EXPORTS: Final = tuple(_WRITERS)
-"""The names that ``write_history`` knows."""
+"""The format names that ``write_history`` accepts."""
 
 
 def write_history(history: History, format: str, stream: TextIO) -> tuple[str, ...]:
-    """Write a history's ops; return what the format cannot say, one sentence each.
+    """Write a history's operations, and return a note for each thing that the format could not express. O(n log n).
 
-    format: one of EXPORTS. Raises HistoryError for a history that the format has no words for, before anything is
-    written. O(n log n).
+    Args:
+        format: One of ``EXPORTS``.
+
+    Raises:
+        HistoryError: The format cannot represent this history. Nothing has been written.
     """
     if format not in _WRITERS:
         raise HistoryError(f"unknown export format {format}", hint=f"choose one of: {', '.join(EXPORTS)}")

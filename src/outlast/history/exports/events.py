@@ -1,4 +1,4 @@
-"""Jepsen's events: as EDN maps, and as the JSON objects that elle-cli takes for them."""
+"""Exports a history as Jepsen events: either EDN maps, or the equivalent JSON objects that elle-cli reads."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _Event = dict[str, Any]
 
 
 def write_jepsen_edn(history: History, stream: TextIO) -> tuple[str, ...]:
-    """Write a history as Jepsen's EDN, one map a line."""
+    """Write a history as Jepsen's EDN, with one map per line."""
     for event in _events(history):
         fields = (f":{name} {_edn_field(name, item)}" for name, item in event.items())
         stream.write("{" + ", ".join(fields) + "}\n")
@@ -32,7 +32,7 @@ def write_jepsen_edn(history: History, stream: TextIO) -> tuple[str, ...]:
 
 
 def write_json(history: History, stream: TextIO) -> tuple[str, ...]:
-    """Write a history as one array of JSON objects, one a line."""
+    """Write a history as one JSON array, with one object per line."""
     separator = "["
     for event in _events(history):
         stream.write(separator + json.dumps(event))
@@ -53,7 +53,7 @@ def _notes(ops: Ops) -> tuple[str, ...]:
 
 
 def _events(history: History) -> Iterator[_Event]:
-    """Yield the events of clients, and those of faults among them by their time."""
+    """Yield the clients' events, interleaved by time with the events of faults."""
     ops = history.ops
     zero = int(ops.invoke_ns.min()) if len(ops) else 0
     name_key = _key_namer(ops)
@@ -99,7 +99,7 @@ def _fault_events(faults: tuple[FaultRecord, ...], zero: int) -> Iterator[_Event
 
 
 def _asked(f: str, value: Any) -> Any:
-    """Return what an acknowledged op was invoked with."""
+    """Reconstruct the value with which an acknowledged operation was invoked, by removing its results."""
     if f in QUESTIONS and not _is_transaction(value):
         return None
     if not _is_transaction(value):
@@ -130,7 +130,10 @@ def _is_transaction(value: Any) -> bool:
 
 
 def _key_namer(ops: Ops) -> Callable[[int], Any]:
-    """Return how keys are written: as they were, or by number where two would be written alike."""
+    """Return a function that maps a key's code to its exported form.
+
+    That is the key's original name, or its code if the keys have no names or two keys have the same name.
+    """
     names = ops.key_names
     if names is None or len(set(names)) < len(names):
         return int
@@ -150,7 +153,7 @@ def _edn_field(name: str, item: Any) -> str:
 
 
 def _edn(value: Any) -> str:
-    """Return a value of a history as EDN; texts are keywords, symbols or strings by how they were read."""
+    """Format a value as EDN. A text becomes a keyword, a symbol or a string, according to how it was read."""
     if value is None:
         return "nil"
     if isinstance(value, bool):
@@ -172,7 +175,11 @@ def _edn(value: Any) -> str:
 
 
 def _edn_key(key: str) -> str:
-    """Return a key of a map: what is no text was written as JSON, and a text that reads as JSON in quotes."""
+    """Format a map key as EDN.
+
+    Keys are stored as strings. A key that was not a string is stored as JSON, and a string that would parse
+    as JSON is stored in quotes.
+    """
     try:
         value = json.loads(key)
     except ValueError:

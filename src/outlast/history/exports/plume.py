@@ -1,4 +1,4 @@
-"""Plume's text: ``r(key,value,session,transaction)`` a line."""
+"""Exports a history in Plume's text format, with one ``r(key,value,session,transaction)`` or ``w(…)`` per line."""
 
 from __future__ import annotations
 
@@ -17,14 +17,17 @@ _NO_TIME: Final = (
 _ABORTED: Final = -1
 
 _Mop = tuple[bool, Any, Any]
-"""Whether it writes, key, value."""
+"""A micro-operation: whether it is a write, its key, and its value."""
 
 
 def write_plume(history: History, stream: TextIO) -> tuple[str, ...]:
-    """Write a history of registers in transactions; single reads and writes are transactions of one.
+    """Write a history of register transactions. A single read or write becomes a transaction with one step.
 
-    A transaction of unknown outcome counts as committed where somebody read what it wrote, and is left out otherwise.
-    Raises HistoryError for operations that are no reads and writes of registers.
+    A transaction with an unknown outcome counts as committed if one of its writes was read, and is omitted
+    otherwise.
+
+    Raises:
+        HistoryError: An operation is not a read or a write of a register.
     """
     ops = history.ops
     txns = [(index, list(_mops(ops, index))) for index in range(len(ops))]
@@ -59,7 +62,7 @@ def _mops(ops: Ops, index: int) -> Iterator[_Mop]:
     f, value, key = function_at(ops, index), value_at(ops, index), int(ops.key[index])
     own = None if key == NONE else ops.key_name(key)
     if f in ("read", "write") and not (isinstance(value, list) and value and isinstance(value[0], list)):
-        if f == "write" or value is not None:  # a read of nil says nothing
+        if f == "write" or value is not None:  # a read without a value has no known result
             yield f == "write", own, None if value == [None] else value
         return
     acked = int(ops.outcome[index]) == int(Outcome.OK)
@@ -76,7 +79,7 @@ def _mops(ops: Ops, index: int) -> Iterator[_Mop]:
 
 
 def _codes(items: Iterator[Any]) -> dict[str, int]:
-    """Return a number for each item, by how it is written: itself where all are no negative integers."""
+    """Map each item's ``repr`` to a number. If all items are non-negative integers, each maps to itself."""
     distinct = {repr(item): item for item in items}
     if all(type(item) is int and item >= 0 for item in distinct.values()):
         return {text: int(item) for text, item in distinct.items()}
@@ -84,7 +87,7 @@ def _codes(items: Iterator[Any]) -> dict[str, int]:
 
 
 def _value_codes(txns: list[tuple[int, list[_Mop]]]) -> dict[str, int]:
-    """Return a number for each value, 0 for nil, which says that nothing was written yet."""
+    """Map each value's ``repr`` to a number. None maps to 0, which means that nothing has been written yet."""
     distinct = {repr(value): value for _, mops in txns for _, _, value in mops if value is not None}
     plain = all(type(value) is int and value > 0 for value in distinct.values())
     codes = {

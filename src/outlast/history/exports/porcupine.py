@@ -1,4 +1,7 @@
-"""Porcupine's logs: its key-value log for get, put and append, Jepsen's log of etcd for read, write and cas."""
+"""Exports a history in one of Porcupine's two log formats.
+
+The key-value log holds get, put and append. Jepsen's etcd log holds read, write and cas.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +19,14 @@ _REGISTER: Final = frozenset({"read", "write", "cas"})
 
 
 def write_porcupine(history: History, stream: TextIO) -> tuple[str, ...]:
-    """Write a key-value store's history, or that of one register of integers, as Porcupine reads it.
+    """Write the history of a key-value store, or of a single integer register, in the form that Porcupine reads.
 
-    What certainly failed is left out, what may have happened stays open, and its process goes on under another number.
-    Raises HistoryError for other operations, several registers, and values that the logs cannot hold.
+    Operations that definitely failed are omitted. An operation with an unknown outcome is left without a
+    completion, and its process continues under a new number.
+
+    Raises:
+        HistoryError: The history has other operations, several registers, or values that the logs cannot
+            hold.
     """
     ops = history.ops
     called = {ops.f_names[code] for code in set(ops.f.tolist())}
@@ -39,7 +46,10 @@ def write_porcupine(history: History, stream: TextIO) -> tuple[str, ...]:
 
 
 def _written_events(ops: Ops) -> Iterator[tuple[int, bool, int]]:
-    """Yield (op, whether it is the completion, process) of what is written. Open ops end a process."""
+    """Yield (operation index, is completion, process) for each event to write.
+
+    After an operation that is left open, its process gets a new number.
+    """
     numbers: dict[int, int] = {}
     free = count(int(ops.process.max(initial=-1)) + 1)
     for index, is_end in events_of(ops):
@@ -57,7 +67,7 @@ def _kv_lines(ops: Ops) -> Iterator[str]:
     for index, is_end, process in _written_events(ops):
         f, value = function_at(ops, index), value_at(ops, index)
         if f == "get" and value is None and is_ok(ops, index):
-            continue  # it was not told what it saw
+            continue  # the result of this read is unknown
         key = int(ops.key[index])
         if key == NONE:
             raise HistoryError(f"op {index} has no key, which porcupine's key-value log requires")
@@ -83,7 +93,7 @@ def _register_lines(ops: Ops) -> Iterator[str]:
     for index, is_end, process in _written_events(ops):
         f, value = function_at(ops, index), value_at(ops, index)
         if f == "read" and value is None:
-            continue  # it was not told what it saw
+            continue  # the result of this read is unknown
         kind = "ok" if is_end else "invoke"
         if f == "cas":
             missed = isinstance(value, list) and len(value) == 1

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name):
-        """Give ``FORMATS``, the names of all formats, and ``MODEL_OF``, the model of those that are made for one."""
+        """Provide ``FORMATS``, the names of all formats, and ``MODEL_OF``, the model of each format that has one."""
         if name == "FORMATS":
             return format_names()
         if name == "MODEL_OF":
@@ -62,12 +62,21 @@ def read_history(
     deadline: int | None = None,
     max_bytes: int | None = DEFAULT_MAX_BYTES,
 ) -> History:
-    """Return the history in a file, gzipped or not, or in a folder.
+    """Read a history from a file, which may be gzipped, or from a directory.
 
-    format: one of FORMATS, None to have it guessed. model: what it is going to be judged by, for a format that says
-    more than some models take. deadline: monotonic ns. max_bytes: the limit on a foreign history's size,
-    uncompressed; None for no limit. A foreign history has ops only. Raises HistoryError, naming file and line or byte,
-    when the file cannot be read, makes no sense or is too large, and ReadingTimeoutError after the deadline.
+    A history from another tool contains only operations.
+
+    Args:
+        format: One of ``FORMATS``, or None to detect the format.
+        model: The model against which the history will be checked. It matters for a format that holds more
+            information than some models accept.
+        deadline: A monotonic time in ns.
+        max_bytes: The limit on the uncompressed size of a history from another tool, or None for no limit.
+
+    Raises:
+        HistoryError: The file is unreadable, invalid or too large. The error names the file, and the line or
+            byte.
+        ReadingTimeoutError: The deadline has passed.
     """
     path = Path(path)
     format = current_format(format)
@@ -91,7 +100,10 @@ def read_history(
 def read_history_text(
     text: str, format: str | None = None, *, deadline: int | None = None
 ) -> tuple[History, str]:
-    """Return the history in a text, and its format. Raises as read_history does, and for formats that are no text."""
+    """Read a history from a string, and return it together with its format.
+
+    This raises the same errors as ``read_history``, and HistoryError for a format that is not text.
+    """
     format = guess_text_format(text) if format is None else format
     if (read := _definition(format).read_text) is None:
         raise HistoryError(
@@ -103,7 +115,7 @@ def read_history_text(
 
 
 def _refuse_blank(path: Path) -> None:
-    """Raise HistoryError for a file with nothing in it: whoever was to write it did not."""
+    """Raise HistoryError if the file is blank, which suggests that the program that writes it has failed."""
     with open_text(path) as stream:
         if not stream.read(1 << 16).strip():
             hint = "check that the program that writes this file ran successfully"
@@ -117,7 +129,7 @@ def _definition(format: str) -> FormatDefinition:
 
 
 def _read_store(path: Path) -> History:
-    # The store needs Arrow, which takes a twentieth of a second to import; foreign histories do without.
+    # Import the store late. It needs Arrow, which takes 50 ms to import and which other formats do not need.
     from importlib import import_module
 
     load: Callable[[Path], tuple[History, object]] = import_module("outlast.history.store").load_run

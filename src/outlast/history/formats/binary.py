@@ -1,4 +1,4 @@
-"""Takes numbers off a binary file, and says at which byte it went wrong."""
+"""Reads numbers from a binary file, and reports errors with their byte offset."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from outlast.errors import HistoryError
 
 
 class Bytes:
-    """A binary file that is read from its beginning. at: bytes taken so far."""
+    """A sequential reader of a binary file. ``at`` is the number of bytes that have been read."""
 
     def __init__(self, stream: BinaryIO, file: str | None) -> None:
         self.stream, self.file, self.at = stream, file, 0
 
     def error(self, message: str) -> HistoryError:
-        """Return an error at this byte."""
+        """Return an error that includes the current byte offset."""
         return HistoryError(f"{message}, at byte {self.at}", file=self.file)
 
     def take(self, size: int, what: str) -> bytes:
-        """Return the next bytes. Raises HistoryError when there are fewer."""
+        """Read exactly ``size`` bytes. Raises HistoryError, which names ``what``, if the file ends first."""
         taken = self.stream.read(size)
         if len(taken) < size:
             raise self.error(f"unexpected end of file in {what}")
@@ -27,7 +27,7 @@ class Bytes:
         return taken
 
     def numbers(self, layout: struct.Struct, what: str) -> tuple[Any, ...]:
-        """Return the next numbers, as struct names them."""
+        """Read and unpack the numbers of one ``layout``."""
         return layout.unpack(self.take(layout.size, what))
 
     def take_one(self) -> bytes:

@@ -1,12 +1,15 @@
-"""Cobra's logs: a folder with one binary file a client, numbers big-endian, eight bytes each.
+"""Reads Cobra's logs: a directory with one binary file per client.
 
-    S id                          a transaction begins
-    W write key value             it wrote; the write's number tells it from all others
-    R txn write key value         it read what that write of that transaction wrote
-    C id                          it committed
+Each record is a letter followed by big-endian numbers of eight bytes each:
 
-A transaction that has begun and not ended may have committed. A read of one of the two numbers for "nothing yet" is one
-of the initial state. Timestamps, which Cobra can be told to add, are not read. Source: PolySI's CobraHistoryLoader.
+    S id                    A transaction begins.
+    W write key value       It writes. The number ``write`` identifies this write uniquely.
+    R txn write key value   It reads the value from that write of that transaction.
+    C id                    It commits.
+
+A transaction that began and did not end may have committed. Two special write numbers mean that a read saw
+the initial state. Cobra can be configured to add timestamps, which this reader does not support. Source:
+PolySI's CobraHistoryLoader.
 """
 
 from __future__ import annotations
@@ -30,9 +33,11 @@ _READ: Final = struct.Struct(">qqqq")
 
 
 def read_cobra(path: Path) -> Ops:
-    """Return the transactions of a folder of logs, or of one log.
+    """Return the transactions in a directory of logs, or in a single log. O(length).
 
-    Raises HistoryError, naming file and byte, for a log that is cut short or holds what is no record. O(length).
+    Raises:
+        HistoryError: A log is truncated or has an invalid record. The error names the file and the byte
+            offset.
     """
     with unreadable(str(path)):
         logs = sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path]

@@ -1,8 +1,9 @@
-"""DBCop's histories: ``history.bincode`` (Rust's bincode of sessions of transactions of events), or the same as JSON.
+"""Reads DBCop's histories, either from ``history.bincode`` or from the equivalent JSON.
 
-An event that did not succeed in a transaction that did: its write did not happen. A transaction without success was
-aborted. A read of 0 where nobody wrote 0 is one of the initial state. Sources: dbcop's db/history.rs, PolySI's
-DBCopHistoryLoader.
+The file holds sessions of transactions of events, in Rust's bincode encoding. Events and transactions each
+have a success flag. An unsuccessful transaction was aborted, and an unsuccessful write did not happen even if
+its transaction succeeded. A read of 0 saw the initial state, unless some transaction wrote 0 to that key.
+Sources: dbcop's db/history.rs, PolySI's DBCopHistoryLoader.
 """
 
 from __future__ import annotations
@@ -25,16 +26,20 @@ _FLAG: Final = struct.Struct("<B")
 _EVENT: Final = struct.Struct("<BQQB")
 _PARAMS: Final = 5
 _LENGTH_MAX: Final = 1 << 24
-"""Events of a transaction, and bytes of a text: a greater count is no count."""
+"""The maximum number of events in a transaction, or bytes in a string. A larger length means a corrupt file."""
 
 _Event = tuple[int, Any, Any, int]
-"""Whether it writes, variable, value, whether it succeeded."""
+"""An event: whether it is a write, its variable, its value, and whether it succeeded."""
 
 
 def read_dbcop(path: Path) -> Ops:
-    """Return the transactions of a history. path: the file, or the folder that holds it.
+    """Return the transactions of a DBCop history. O(length).
 
-    Raises HistoryError, naming the byte, for a file that is cut short or holds what is no history. O(length).
+    Args:
+        path: The file, or the directory that contains it.
+
+    Raises:
+        HistoryError: The file is truncated or invalid. For a binary file, the error names the byte offset.
     """
     path = path / FILE if path.is_dir() else path
     with unreadable(str(path)), open_bytes(path) as stream:

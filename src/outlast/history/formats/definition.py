@@ -1,4 +1,4 @@
-"""How a format of histories is declared. A plugin lists each ``FormatDefinition`` under ``formats``."""
+"""The declaration of a history format. A plugin lists each ``FormatDefinition`` under ``formats``."""
 
 from __future__ import annotations
 
@@ -13,16 +13,18 @@ from outlast.registry import Registry
 
 @dataclass(frozen=True, slots=True)
 class FormatDefinition:
-    """One format that ``outlast check --format`` takes. Its reader raises HistoryError for what it cannot read.
+    """A format that ``outlast check --format`` accepts. Its reader raises HistoryError for invalid input.
 
     Attributes:
         name: Its name in the plugin's ``formats``.
-        read_text: Reads a text, given as a stream and the name of its file.
-        read_path: Reads anything else, given its file or directory and the model that will judge it.
-        model: The model that it is made for, if there is one.
-        begins: Whether a text begins in this format. The built-in formats are tried first.
-        marker: A glob pattern that finds a file in any directory of this format.
-        rank: Its place in listings, lowest first.
+        read_text: The reader of a text format. It takes a stream and the name of the file.
+        read_path: The reader of any other format. It takes a file or directory, and the model against which
+            the history will be checked.
+        model: The model that the format is designed for, if there is one.
+        begins: Returns whether the beginning of a text is in this format. The built-in formats are tried
+            first.
+        marker: A glob pattern that matches a file in every directory of this format.
+        rank: Its position in listings, lowest first.
     """
 
     name: str
@@ -43,5 +45,5 @@ FORMAT_DEFINITIONS: Final[Registry[FormatDefinition]] = Registry("formats", Form
 
 
 def format_names() -> tuple[str, ...]:
-    """Return the names of all formats."""
+    """Return the names of all formats, ordered by rank."""
     return tuple(each.name for each in sorted(FORMAT_DEFINITIONS.values(), key=lambda each: each.rank))

@@ -1,8 +1,15 @@
-"""A reader of EDN, the notation of Clojure's histories.
+"""A parser for EDN, the notation of Clojure's histories.
 
-Clojure's values become Python's: nil None, keywords ``Keyword`` with the colon, vectors and lists list, maps
-dict, sets frozenset, or ``Members`` where Python would take two members for one (true and 1). Tags
-(``#jepsen.history.Op{…}``) are dropped and their value kept. Source: the EDN specification, github.com/edn-format/edn.
+Clojure values map to Python values as follows:
+
+- nil becomes None.
+- A keyword becomes a ``Keyword``, which includes the colon.
+- A vector or a list becomes a list, and a map becomes a dict.
+- A set becomes a frozenset. If Python would treat two of its members as equal, as it does true and 1, it
+  becomes ``Members``.
+- A tag, as in ``#jepsen.history.Op{…}``, is dropped and its value is kept.
+
+Source: the EDN specification, github.com/edn-format/edn.
 """
 
 from __future__ import annotations
@@ -48,11 +55,14 @@ _CHARACTERS: Final = {
     "backspace": "\b",
 }
 _DISCARD: Final = object()
-"""Stands in a collection before a form that ``#_`` or ``^`` drops."""
+"""A marker that is placed in a collection to drop the next form, as ``#_`` and ``^`` require."""
 
 
 class Keyword(str):
-    """An EDN keyword, with its colon, or a symbol, with a quote before it: never equal to a string."""
+    """An EDN keyword, stored with its colon, or a symbol, stored with a leading quote.
+
+    It never equals a parsed string, because a string that starts with one of these marks keeps its quotes.
+    """
 
     __slots__ = ()
 
@@ -65,7 +75,7 @@ class HashableMap(dict[Any, Any]):
 
 
 class Members(list[Any]):
-    """A set that no frozenset can hold, because Python takes two of its members for one."""
+    """A set that a frozenset cannot hold, because Python treats two of its members as equal."""
 
     def __hash__(self) -> int:  # type: ignore[override]
         return hash(frozenset(self))
@@ -83,14 +93,14 @@ def member_order(value: Any) -> str:
 
 
 _MARKS: Final = (":", "'", '"')
-"""What keywords, symbols and quoted strings begin with: a string that begins so keeps its quotes."""
+"""The first characters of keywords, symbols and quoted strings. A string that starts with one keeps its quotes."""
 
 DEPTH_MAX: Final = 100
-"""Levels of brackets; a transaction in a history has about five. What walks values does so recursively."""
+"""The maximum nesting depth, which protects the code that walks values recursively. Transactions need about five."""
 
 
 def line_of(text: str, offset: int) -> int:
-    """Return the 1-based line that holds a character."""
+    """Return the 1-based number of the line that contains ``offset``."""
     return text.count("\n", 0, offset) + 1
 
 
@@ -100,7 +110,7 @@ def _unescape(match: re.Match[str]) -> str:
 
 
 def _atom(token: str) -> Any:
-    """Return the value of a token that is no collection and no string."""
+    """Return the value of a token that is neither a collection nor a string."""
     if token in _CONSTANTS:
         return _CONSTANTS[token]
     if token[0] == ":":
@@ -119,7 +129,7 @@ def _atom(token: str) -> Any:
 
 
 def _hashable(value: Any) -> Any:
-    """Return a value that can be a key of a dict or a member of a set."""
+    """Convert a value so that it can be a dict key or a set member."""
     if type(value) is list:
         return tuple(_hashable(item) for item in value)
     if isinstance(value, dict):
@@ -143,7 +153,7 @@ def _close(opener: str, items: list[Any], text: str, offset: int, file: str | No
 
 
 def _string(token: str, text: str, offset: int, file: str | None) -> str:
-    """Return the text that a token in quotes stands for."""
+    """Return the value of a string token."""
     if len(token) == 1:
         raise HistoryError("unterminated string", file=file, line=line_of(text, offset))
     body = token[1:-1]
@@ -155,7 +165,11 @@ def _string(token: str, text: str, offset: int, file: str | None) -> str:
 def _misplaced(
     closer: str, opener: str, text: str, offsets: tuple[int, int], file: str | None
 ) -> HistoryError:
-    """Return the error of a bracket that closes nothing or another kind of bracket. offsets: opener's, closer's."""
+    """Return the error for a closing bracket that is unmatched or of the wrong kind.
+
+    Args:
+        offsets: The offsets of the opening and the closing bracket.
+    """
     line = line_of(text, offsets[1])
     if not opener:
         return HistoryError(f"unmatched {closer}", file=file, line=line)
@@ -177,11 +191,14 @@ def _error_at(message: str, text: str, offset: int, file: str | None) -> History
 
 
 def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX) -> list[tuple[Any, int]]:
-    """Return the forms of an EDN text, each with the offset at which it begins.
+    """Parse an EDN text, and return each form with the offset at which it begins. O(length).
 
-    A text that is one vector or list gives that collection's items, as Knossos reads histories. Raises
-    HistoryError, naming the line, when a bracket is never closed, closed by another, or a character makes no
-    sense. O(length).
+    If the text is a single vector or list, its items are returned, because that is how Knossos reads
+    histories.
+
+    Raises:
+        HistoryError: A bracket is unclosed or mismatched, or a character is invalid. The error names the
+            line.
     """
     forms: list[Any] = []
     starts: list[int] = []

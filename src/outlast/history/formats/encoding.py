@@ -1,6 +1,7 @@
-"""Turns the values of a foreign history into what ops hold: an integer, or JSON text.
+"""Encodes the values of another tool's history in the form that operations store: an integer, or JSON text.
 
-JSON has no sets and only text keys. Equal values must still become equal, and different ones stay different.
+JSON has no sets, and its keys must be strings. The encoding must still map equal values to equal results, and
+different values to different results.
 """
 
 from __future__ import annotations
@@ -24,19 +25,24 @@ _STORING: Final = frozenset(
 
 
 def encode_value(value: Any) -> tuple[int, str | None]:
-    """Return (value, payload): an integer as itself, nil as (NONE, None), all else as JSON text.
+    """Encode a value as the pair (value, payload). O(size).
 
-    A set becomes a sorted list. Keys of maps that are no strings are written as JSON, and strings that read as JSON
-    in quotes, so that 1 and "1" stay two keys. O(size).
+    An integer is stored in the first element, and nil becomes (NONE, None). Anything else becomes JSON text
+    in the second element. A set becomes a sorted list. A map key that is not a string is written as JSON, and
+    a string key that would parse as JSON is quoted, so that 1 and "1" remain different keys.
     """
     return _Encoder().encode(value)
 
 
 def encode_values(functions: Sequence[str], values: Sequence[Any]) -> list[tuple[int, str | None]]:
-    """Return each op's value as ``encode_value`` does, given each op's function.
+    """Encode the value of each operation, like ``encode_value``. O(size).
 
-    In a history that stores sets as values, a set becomes ``{SET_KEY: [members]}`` and so differs from a vector. The
-    set that a read of a set or a drain of a queue returns is the answer itself, and stays a list. O(size).
+    If the history stores sets as values, a set becomes ``{SET_KEY: [members]}``, so that it differs from a
+    vector. The exception is the result of reading a set or draining a queue. It lists the collection's
+    contents, so it stays a list.
+
+    Args:
+        functions: The function of each operation.
     """
     storing, asking = _Encoder(), _Encoder()
     pairs = list(zip(functions, values, strict=True))
@@ -52,7 +58,7 @@ def encode_values(functions: Sequence[str], values: Sequence[Any]) -> list[tuple
 
 
 def frozen_key(key: Any) -> Hashable:
-    """Return the key of an op as something hashable that equals only the same key."""
+    """Convert an operation's key to a hashable value that is equal only to the same key."""
     if type(key) is int or isinstance(key, str):
         return key
     return freeze(_Encoder(marks_sets=True).plain(key))
@@ -60,7 +66,12 @@ def frozen_key(key: Any) -> Hashable:
 
 @dataclass(slots=True)
 class _Encoder:
-    """marks_sets: whether a set becomes a map with SET_KEY instead of a list. saw_set: whether it has met one."""
+    """Encodes values as integers or JSON.
+
+    Attributes:
+        marks_sets: Whether a set becomes a map with the key ``SET_KEY`` instead of a list.
+        saw_set: Whether any value so far contained a set.
+    """
 
     marks_sets: bool = False
     saw_set: bool = False
@@ -80,7 +91,7 @@ class _Encoder:
         return NONE, text
 
     def plain(self, value: Any) -> Any:
-        """Return a value without sets and with text keys."""
+        """Convert a value so that it has no sets and only string keys."""
         if isinstance(value, dict):
             return {self._text_key(key): self.plain(item) for key, item in value.items()}
         if isinstance(value, frozenset | set | Members):

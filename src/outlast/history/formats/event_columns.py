@@ -1,4 +1,8 @@
-"""Events as columns: each is a shape and the integers in its slots. An odd event is a shape of its own."""
+"""Columnar storage for events. Each event is stored as a shape and the integers that fill the shape's slots.
+
+See ``skeletons.py`` and ``shapes.py`` for these terms. An event that fits no shared shape gets a shape of its
+own.
+"""
 
 from __future__ import annotations
 
@@ -17,18 +21,20 @@ from outlast.history.op import I32, I64
 
 Objects = npt.NDArray[np.object_]
 _BLOCK: Final = 1 << 15
-"""Events that are worked on together, so that intermediate arrays stay small."""
+"""The number of events that are processed together, so that intermediate arrays stay small."""
 
 
 class GeneralReaderNeededError(Exception):
-    """The history is of a rare kind that columns cannot hold, such as one without invocations."""
+    """The fast path cannot represent this history. That is rare; an example is a history without invocations."""
 
 
 class EventColumns:
-    """All events of a file. It is filled first and read afterwards.
+    """All events of a file. Add all events before reading any.
 
-    shapes: by number. runs: the number of each run's text. problem: of the first event that makes no sense; no event
-    after it is kept.
+    Attributes:
+        shapes: The shapes, indexed by their numbers.
+        runs: Maps the text of each run to its number.
+        problem: The error for the first invalid event. Events after it are not stored.
     """
 
     def __init__(self, file: str | None) -> None:
@@ -48,7 +54,6 @@ class EventColumns:
 
     @property
     def slot_count(self) -> int:
-        """How many slots were added."""
         return len(self._slots)
 
     def add_shape(self, event: Event) -> int:
@@ -61,14 +66,14 @@ class EventColumns:
         self._slots.frombytes(slots.tobytes())
 
     def add(self, shape: I64, first_slot: I64, line: I64) -> None:
-        """Add events that have shapes."""
+        """Add events whose shapes are already known."""
         if self.problem is None:
             self._shape.frombytes(shape.astype(np.int32).tobytes())
             self._first_slot.frombytes(first_slot.tobytes())
             self._line.frombytes(line.tobytes())
 
     def add_form(self, form: Any, line: int) -> None:
-        """Add an event as the general reader has read it."""
+        """Add an event from a form that the general reader has parsed."""
         if self.problem is not None:
             return
         try:
@@ -81,7 +86,7 @@ class EventColumns:
 
     @property
     def shape(self) -> I32:
-        """The shape of each event."""
+        """The shape number of each event."""
         return np.frombuffer(self._shape, dtype=np.int32)
 
     def line(self, event: int) -> int:
@@ -89,7 +94,11 @@ class EventColumns:
         return self._line[event]
 
     def integers(self, events: I64, by_shape: Sequence[int]) -> I64:
-        """Return a field of some events, given for each shape as an integer or a placeholder."""
+        """Return an integer field of the given events.
+
+        Args:
+            by_shape: The field's value in each shape, which is either a constant or a placeholder.
+        """
         constants = np.array(by_shape, dtype=np.int64)
         slots = np.array([slot_of(value) for value in by_shape], dtype=np.int64)
         values = np.empty(len(events), dtype=np.int64)
@@ -102,7 +111,11 @@ class EventColumns:
         return values
 
     def texts(self, events: I64, by_shape: Sequence[str | None]) -> Objects:
-        """Return a field of some events, given for each shape as a text with placeholders, or None."""
+        """Return a text field of the given events.
+
+        Args:
+            by_shape: The field's value in each shape, which is a text that may contain placeholders, or None.
+        """
         shape = self.shape[events]
         texts = np.array(by_shape, dtype=object)[shape]
         templates = [template(text) if text else ("", []) for text in by_shape]
@@ -114,7 +127,7 @@ class EventColumns:
         return texts
 
     def _filled(self, events: I64, text: str, slots: list[tuple[int, bool]]) -> Objects:
-        """Return a template filled for each event. Where few distinct texts are likely, each is made once."""
+        """Fill in a template for each event. If few distinct results are likely, each is formatted only once."""
         rows = self._slot(events, np.array([slot for slot, _ in slots])[:, None])
         which: I64 | slice = slice(None)
         if len(slots) <= 2 and rows.min() >= 0 and rows.max() < 1 << 31:
@@ -138,6 +151,6 @@ class EventColumns:
 
 
 def grouped(codes: I64 | I32) -> I64:
-    """Return the stable order that sorts codes. Numpy sorts 16 bits in linear time."""
+    """Return a stable argsort of ``codes``, using 16-bit keys if possible, which numpy sorts in linear time."""
     narrow = len(codes) and int(codes.max()) - int(codes.min()) < 1 << 16
     return np.argsort((codes - codes.min()).astype(np.uint16) if narrow else codes, kind="stable")

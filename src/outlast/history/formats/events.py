@@ -1,8 +1,8 @@
-"""Pairs the events of a foreign history into ops.
+"""Pairs the events of another tool's history into operations.
 
-Foreign histories are lists of events: a process invokes, later the same process completes. Their order in the
-file is what counts; their times are kept for people only, since even good histories carry times that go
-backwards between processes (Knossos' own multi-register sample does).
+Such a history is a list of events: a process invokes an operation, and later the same process completes it.
+The order in the file determines the order of events. Their times are kept only for display, because even
+valid histories have times that go backwards between processes. Knossos' own multi-register sample does.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from outlast.history.values import written
 __all__ = ["NAMELESS", "TIME_NS_MAX", "EventPairer", "absurd_time", "encode_value"]
 
 TIME_NS_MAX: Final = 1 << 62
-"""146 years: beyond any clock, and small enough that sums and differences of two times fit a column."""
+"""About 146 years. This exceeds any real clock, and sums and differences of two times still fit an int64 column."""
 PROCESS_MAX: Final = int(np.iinfo(np.int32).max)
 
 NAMELESS: Final = None
-"""The process of events that name none; its ops have process −1 and no order of their own."""
+"""The process of events that do not name one. Its operations get process -1 and have no process order."""
 
 _QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "acquire", "release", "generate"})
-"""Functions that are invoked without a value of their own, so that a pair there can only be [key nil]."""
+"""Functions that are invoked without a value, so that a pair in their invocation can only be ``[key nil]``."""
 
 
 def absurd_time(time: float, file: str | None, line: int | None = None) -> HistoryError:
@@ -46,7 +46,7 @@ def absurd_time(time: float, file: str | None, line: int | None = None) -> Histo
 
 
 def still_open(process: Any, f: str, op: int, file: str | None, line: int | None = None) -> HistoryError:
-    """Return the error for an invocation by a process that has an op open."""
+    """Return the error for an invocation by a process whose previous operation has not completed."""
     return HistoryError(
         f"process {written(process)} invokes :{f} before its previous operation (op {op}) has completed",
         file=file,
@@ -56,7 +56,7 @@ def still_open(process: Any, f: str, op: int, file: str | None, line: int | None
 
 
 def never_invoked(process: Any, file: str | None, line: int | None = None) -> HistoryError:
-    """Return the error for a completion by a process that has no op open."""
+    """Return the error for a completion by a process that has no open operation."""
     return HistoryError(
         f"process {written(process)} completes an operation that it never invoked", file=file, line=line
     )
@@ -65,7 +65,7 @@ def never_invoked(process: Any, file: str | None, line: int | None = None) -> Hi
 def other_function(
     process: Any, began: str, f: str, file: str | None, line: int | None = None
 ) -> HistoryError:
-    """Return the error for a completion of another function than was invoked."""
+    """Return the error for a completion whose function differs from that of its invocation."""
     return HistoryError(
         f"process {written(process)} invoked :{began} but completed :{f}", file=file, line=line
     )
@@ -83,12 +83,12 @@ def time_backwards(
 
 
 def may_be_independent(f: str, key: Any, value: Any) -> bool:
-    """Whether an invocation can belong to a history of independent tuples."""
+    """Return whether an invocation is consistent with a history of Jepsen's independent tuples."""
     return key is None and (f not in _QUESTIONS or is_tuple(f, value))
 
 
 def is_tuple(f: str, value: Any) -> bool:
-    """Whether a value is one of Jepsen's independent tuples [key value], as far as its own look tells."""
+    """Return whether a value has the form of one of Jepsen's independent tuples, ``[key value]``."""
     if (
         not isinstance(value, list)
         or len(value) != 2
@@ -101,7 +101,11 @@ def is_tuple(f: str, value: Any) -> bool:
 
 @dataclass(slots=True)
 class EventPairer:
-    """Collects events one after another; ``ops()`` gives the columns. file: the path for error messages."""
+    """Pairs events one at a time. ``ops()`` returns the result as columns.
+
+    Attributes:
+        file: The path to name in error messages.
+    """
 
     file: str | None = None
     _open: dict[Any, int] = field(default_factory=dict)
@@ -126,7 +130,7 @@ class EventPairer:
         time_ns: int | None = None,
         line: int | None = None,
     ) -> None:
-        """Add an invocation. Raises HistoryError when the process has an op open already."""
+        """Add an invocation. Raises HistoryError if the process already has an open operation."""
         if process in self._open:
             raise still_open(process, f, self._open[process], self.file, line)
         if not len(self._rows) % 1024:
@@ -164,9 +168,16 @@ class EventPairer:
         error: str | None = None,
         line: int | None = None,
     ) -> None:
-        """Complete the open op of a process. value: what an ok read returned; None keeps the invocation's
-        unless the op is ok. Raises HistoryError when there is none, it was another function, or time runs
-        backwards within the op."""
+        """Complete the open operation of a process.
+
+        Args:
+            value: The operation's result. It replaces the invocation's value if the outcome is OK, and is
+                ignored otherwise.
+
+        Raises:
+            HistoryError: The process has no open operation, the function differs from the invocation's, or
+                the completion is earlier than the invocation.
+        """
         index = self._open.pop(process, None)
         if index is None:
             raise never_invoked(process, self.file, line)
@@ -184,11 +195,15 @@ class EventPairer:
         self._events += 1
 
     def is_open(self, process: Any) -> bool:
-        """Whether the process has an op open."""
+        """Return whether the process has an open operation."""
         return process in self._open
 
     def drop(self, reason: str, acknowledged: str | None = None) -> None:
-        """Count an event that becomes no op. acknowledged: its function, if it says that an op succeeded."""
+        """Count an event that does not become an operation.
+
+        Args:
+            acknowledged: The event's function, if the event reports a success.
+        """
         self._dropped[reason] += 1
         if acknowledged is not None:
             self._dropped_functions.add(acknowledged)
@@ -200,9 +215,10 @@ class EventPairer:
         return self._now
 
     def ops(self) -> Ops:
-        """Return all ops, ordered by invocation. Ops still open never complete.
+        """Return all operations, ordered by invocation. Those that are still open never complete. O(n).
 
-        Where every value is one of Jepsen's independent tuples [key value], keys and values are taken apart. O(n).
+        If every value is one of Jepsen's independent tuples, ``[key value]``, each is split into its key and
+        its value.
         """
         n = len(self._rows)
         functions = list(self._f)
@@ -241,7 +257,7 @@ class EventPairer:
 
 
 def process_codes(processes: Collection[Any]) -> tuple[dict[Any, int], dict[int, str] | None]:
-    """Return the number of each process, and the names of those that are no small integers themselves."""
+    """Assign a number to each process. Return the numbers, and the names of those that are not small integers."""
     small = {p for p in processes if type(p) is int and 0 <= p <= PROCESS_MAX}
     codes: dict[Any, int] = {process: process for process in small}
     free = (number for number in count() if number not in small)
@@ -258,7 +274,7 @@ def process_codes(processes: Collection[Any]) -> tuple[dict[Any, int], dict[int,
 
 
 def key_codes(keys: Sequence[Any]) -> tuple[I64, tuple[str, ...] | None]:
-    """Return the column of keys, and their names where they are not all integers themselves."""
+    """Return the key column, and the keys' names unless all keys are integers, which need no codes."""
     distinct = dict.fromkeys(key for key in keys if key is not None)
     if all(type(key) is int and -I64_MAX < key < I64_MAX for key in distinct):
         return np.array([NONE if key is None else key for key in keys], dtype=np.int64), None

@@ -1,7 +1,10 @@
-"""The fast path for Jepsen's events in EDN and JSON: a text becomes columns of events, a chunk at a time.
+"""The fast path for Jepsen's events in EDN and JSON. It converts the text to event columns, one chunk at a time.
 
-A record whose skeleton has a shape costs a look-up. Any other record is read by the general reader, alone or joined
-with those after it until it parses. So is the end of the file, which is where syntax errors are raised.
+Each record is reduced to a skeleton (see ``skeletons.py``), and each distinct skeleton is parsed only once
+(see ``shapes.py``). A record whose skeleton has a shape therefore costs one dictionary lookup. Any other
+record goes to the general reader, joined with the following records if that is needed for it to parse. The
+general reader also reads the end of the file, which is where syntax errors are raised. The total cost is
+linear in the length of the text, plus the cost of pairing the events.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from outlast.history.formats.skeletons import count_slots, skeletons
 from outlast.history.op import I64, Ops
 
 CHUNK_CHARACTERS: Final = 1 << 18
-"""Small enough for numpy's work on a chunk to stay in the processor's cache."""
+"""A chunk is small enough for numpy's work on it to stay in the CPU cache."""
 _SKELETONS_MAX: Final = 50_000
 _SKELETON_BYTES_MAX: Final = 4096
 _NO_SHAPE: Final = -1
@@ -31,16 +34,18 @@ _NO_SHAPE: Final = -1
 
 @dataclass(frozen=True, slots=True)
 class Syntax:
-    """A notation of histories, as its general reader takes it.
+    """A notation for histories, described by the entry points of its general reader.
 
-    Args:
-        is_json: whether it is JSON and not EDN.
-        opening: matches the text up to the bracket that is around all events, if there is one.
-        records: given a text that ends in a brace and whether there is such a bracket, returns its forms, each with the
-            number of line breaks before it. Raises HistoryError unless the brace ends the last form.
-        ending: given the opening, the rest of the text, the line on which that begins and the file, yields the forms
-            with their lines. Raises HistoryError as the general reader does.
-        general: the general reader.
+    Attributes:
+        is_json: True for JSON, and False for EDN.
+        opening: Matches the text up to and including the bracket that encloses all events, if there is one.
+        records: Parses a text that ends in a brace. Its second argument is whether the file has an enclosing
+            bracket. It returns each form with the number of line breaks before it, and raises HistoryError
+            unless the brace ends the last form.
+        ending: Parses the rest of the file. It takes the opening, the remaining text, the line on which that
+            text begins, and the file name. It yields each form with its line, and raises the same errors as
+            the general reader.
+        general: The general reader.
     """
 
     is_json: bool
@@ -51,7 +56,10 @@ class Syntax:
 
 
 def read_events(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
-    """Return the client ops of a history, or raise HistoryError, exactly as the general reader does. O(length)."""
+    """Return the client operations of a history, using the fast path if possible. O(length).
+
+    The result, and any HistoryError, is exactly the same as the general reader's.
+    """
     if stream.seekable():
         start = stream.tell()
         try:
@@ -62,7 +70,12 @@ def read_events(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
 
 
 def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
-    """Return the client ops of a history. Raises HistoryError, or GeneralReaderNeededError for a rare kind of file."""
+    """Return the client operations of a history, using only the fast path.
+
+    Raises:
+        HistoryError: The history is invalid.
+        GeneralReaderNeededError: The fast path cannot handle this file.
+    """
     head = stream.read(CHUNK_CHARACTERS)
     opening = found[0] if (found := syntax.opening.match(head)) else ""
     columns = EventColumns(file)
@@ -78,7 +91,8 @@ def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
             columns.add_form(form, line)
     except HistoryError as error:
         if syntax.is_json and not isinstance(error, ReadingTimeoutError):
-            paired(columns)  # JSON is read event by event, so an error of an earlier event comes first
+            # the general JSON reader streams, so an error in an earlier event takes precedence
+            paired(columns)
         raise
     return paired(columns)
 
@@ -92,10 +106,15 @@ def _decoded(text: bytes) -> str:
 
 
 class _RecordReader(dict[bytes, int]):
-    """Reads records into columns. As a dict it gives each skeleton's row of ``table``, which it learns on demand.
+    """Reads records into columns.
 
-    table: for each skeleton its bytes, slots, line breaks, line breaks before its event, and shape.
-    line: the line on which the text not yet taken begins.
+    As a dict, it maps each skeleton to its row in ``table``. A row is computed the first time that its
+    skeleton occurs.
+
+    Attributes:
+        table: Five integers per skeleton: its size in bytes, its number of slots, its number of line breaks,
+            the number of line breaks before its event, and its shape.
+        line: The line on which the unread text begins.
     """
 
     def __init__(self, syntax: Syntax, columns: EventColumns, wrapped: bool, line: int) -> None:
@@ -114,7 +133,7 @@ class _RecordReader(dict[bytes, int]):
         return row
 
     def take(self, text: bytes) -> bytes:
-        """Read the records at the start of a text, and return the rest."""
+        """Read the complete records at the start of a text, and return the remaining text."""
         if len(self) > _SKELETONS_MAX:
             self.clear()
             del self.table[:]
@@ -139,7 +158,10 @@ class _RecordReader(dict[bytes, int]):
         return text[offset[done] :]
 
     def _take_odd(self, text: bytes, offset: I64, first: int, line: int) -> int:
-        """Read a record without a shape, with as many more as it needs. Return the next record; first if none parse."""
+        """Parse a record that has no shape, joining it with the following records until the text parses.
+
+        Return the index of the next unread record, or ``first`` if nothing parsed.
+        """
         end, last = first, len(offset) - 1
         while end < last:
             end = min(last, end + 1 + (end - first) // 8)

@@ -1,4 +1,4 @@
-"""Opens histories of others: text, plain or gzipped, one buffer at a time; folders and binary files by bytes."""
+"""Opens other tools' history files, plain or gzipped, as buffered text or bytes, and enforces the read limits."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from outlast.text_encoding import HEAD_BYTES, SAVE_AS_UTF8, detect_encoding
 
 _GZIP: Final = b"\x1f\x8b"
 _GZIP_RATIO_MAX: Final = 1032
-"""The most that deflate can compress."""
+"""The highest compression ratio that deflate can achieve."""
 _BUFFER_BYTES: Final = 1 << 18
 
 
 @contextmanager
 def unreadable(file: str | None) -> Iterator[None]:
-    """Raise HistoryError, naming the file, for what an operating system or a codec says of it within the block."""
+    """Convert operating system, decoding and gzip errors within the block to a HistoryError that names the file."""
     try:
         yield
     except UnicodeDecodeError as error:
@@ -38,9 +38,10 @@ def unreadable(file: str | None) -> Iterator[None]:
 
 
 def open_bytes(path: Path) -> BinaryIO:
-    """Return the bytes of a file, of what a gzipped one holds. To be used within ``unreadable``.
+    """Open a file for reading bytes, and decompress it if it is gzipped. Call this within ``unreadable``.
 
-    Raises HistoryError for a file beyond the size limit, before any of it is parsed.
+    Raises:
+        HistoryError: The file exceeds the size limit. This is detected before any of it is parsed.
     """
     with path.open("rb") as head:
         packed = head.read(2) == _GZIP
@@ -48,7 +49,8 @@ def open_bytes(path: Path) -> BinaryIO:
     if not packed:
         limits.count(str(path), size)
     elif limits.max_bytes is not None and size * _GZIP_RATIO_MAX > limits.max_bytes:
-        # The size in a gzip trailer is modulo 4 GiB and of the last member only, so count.
+        # The size in a gzip trailer is modulo 4 GiB and covers only the last member, so count the
+        # decompressed bytes instead.
         with _LimitedFile(gzip.open(path), str(path)) as stream:
             buffer = bytearray(_BUFFER_BYTES)
             while stream.readinto(buffer):
@@ -59,12 +61,13 @@ def open_bytes(path: Path) -> BinaryIO:
 
 @contextmanager
 def open_text(path: Path) -> Iterator[TextIO]:
-    """Open the text of a file, of what a gzipped one holds. To be used within ``unreadable``."""
+    """Open a file for reading text, and decompress it if it is gzipped. Call this within ``unreadable``."""
     with open_bytes(path) as raw, io.TextIOWrapper(raw, encoding=_encoding(raw)) as stream:
         try:
             yield stream
         except UnicodeDecodeError as error:
-            error.start += raw.tell() - len(error.object)  # it counts from the start of the last buffer
+            # make the offset relative to the file, not the buffer
+            error.start += raw.tell() - len(error.object)
             raise
 
 
@@ -73,7 +76,7 @@ def _encoding(raw: BinaryIO) -> str:
 
 
 class _LimitedFile(io.RawIOBase):
-    """A file that enforces the limits of reading at every read."""
+    """A file that checks the deadline and the size limit on every read."""
 
     def __init__(self, stream: io.BufferedIOBase, file: str) -> None:
         self._stream, self._file, self._limits = stream, file, current_limits()

@@ -1,4 +1,4 @@
-"""Guesses what format a history has, from its beginning."""
+"""Detects the format of a history from its first bytes."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from outlast.text_encoding import detect_encoding
 
 _HEAD: Final = 1 << 16
 _BINCODE: Final = b"\0" * 4
-"""Counts of eight bytes: those of any real history have four zeroes at their end."""
+"""The upper half of a little-endian 64-bit count, which is zero in any real DBCop history."""
 _RECORDS: Final = (b"R", b"W", b"C")
-"""What may follow the beginning of a transaction in Cobra's logs."""
+"""The record types that may follow the start of a transaction in a Cobra log."""
 _LINES: Final = (
     ("plume", re.compile(r"\s*[rw]\(\s*-?\d+\s*,\s*-?\d+\s*,\s*-?\d+\s*,\s*-?\d+\s*\)\s*")),
     (
@@ -31,7 +31,7 @@ _EDN: Final = re.compile(r"[\[({#;:\s,]")
 
 
 def guess_format(path: Path) -> str:
-    """Return the format of a file or folder. Raises HistoryError for one that looks like none that we know."""
+    """Return the format of a file or directory. Raises HistoryError if it is not recognised."""
     with unreadable(str(path)):
         if path.is_dir():
             guess = _of_folder(path)
@@ -46,7 +46,7 @@ def guess_format(path: Path) -> str:
 
 
 def guess_text_format(text: str) -> str:
-    """Return the format of a text. Raises HistoryError for one that looks like none that we know."""
+    """Return the format of a text. Raises HistoryError if it is not recognised."""
     guess = guess_of(text[:_HEAD].encode())
     if guess is None:
         raise HistoryError("cannot detect the history format", hint="specify the format")
@@ -54,10 +54,10 @@ def guess_text_format(text: str) -> str:
 
 
 def guess_of(head: bytes, name: str = "") -> str | None:
-    """Return the format that a file begins like, None when it is none that we know. name: of the file."""
+    """Return the format that a file's first bytes and its name suggest, or None if they match no known format."""
     if head[:1] == b"S" and b"\0" in head[:9] and head[9:10] in _RECORDS and name != dbcop.FILE:
         return "cobra"
-    if not head.strip(b"\0"):  # what a disk gives for a file that lost its power
+    if not head.strip(b"\0"):  # a file may contain only zeros after a power loss
         return None if head else "jepsen-edn"
     if len(head) >= 8 and (name == dbcop.FILE or head[4:8] == _BINCODE):
         return "dbcop"

@@ -1,4 +1,8 @@
-"""Jepsen's histories in EDN: one map an event, bare, in [ ] or in ( ), with comments, tagged or not."""
+"""Reads Jepsen's histories in EDN.
+
+Each event is a map, which may be tagged. The maps may be enclosed in ``[ ]`` or ``( )``, and comments are
+allowed.
+"""
 
 from __future__ import annotations
 
@@ -15,16 +19,23 @@ from outlast.history.op import Ops
 
 
 def read_jepsen_edn(text: str, file: str | None = None) -> Ops:
-    """Return the client ops of a Jepsen history: the general reader.
+    """Return the client operations of a Jepsen history. This is the general reader. O(length).
 
-    text: the whole file. Raises HistoryError, naming the line, for text that is cut short and for events that
-    make no sense (``event_ops``). O(length).
+    Args:
+        text: The entire file.
+
+    Raises:
+        HistoryError: The text is truncated, or an event is invalid (see ``event_ops``). The error names the
+            line.
     """
     return event_ops(read_forms(text, file), file, lambda offset: line_of(text, offset))
 
 
 def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
-    """Read text with one more form after it, which a comment or a #_ that is not over would swallow."""
+    """Parse complete records, or raise HistoryError.
+
+    A sentinel form is appended to detect an unfinished comment or ``#_``, either of which would swallow it.
+    """
     forms = read_forms(text + " nil", depth_max=DEPTH_MAX - wrapped)
     if not forms or forms.pop()[1] <= len(text):
         raise HistoryError("incomplete record")
@@ -32,7 +43,7 @@ def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
 
 
 def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
-    """Read the file as if the events before the rest were one empty map and blank lines."""
+    """Parse the rest of a file, with the earlier events replaced by one empty map and blank lines."""
     text = opening + "{}" + "\n" * (line - 1 - opening.count("\n")) + rest
     forms = read_forms(text, file)
     if not forms or forms[0] != ({}, len(opening)):  # something follows the closing bracket
@@ -41,7 +52,7 @@ def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tu
 
 
 def _with_lines(forms: list[tuple[Any, int]], text: str, line: int) -> Iterator[tuple[Any, int]]:
-    """Yield forms with their lines instead of their offsets. line: of the start of the text."""
+    """Yield each form with its line number instead of its offset. ``line`` is the number of the text's first line."""
     counted = 0
     for form, offset in forms:
         line, counted = line + text.count("\n", counted, offset), offset

@@ -1,11 +1,16 @@
-"""The events of Jepsen's histories, however they were written down, become ops.
+"""Converts the events of a Jepsen history into operations, whichever notation they were written in.
 
-As their authors treat them: processes named by keywords (nemeses, loggers) are no clients and are dropped; a
-client's ``:info`` without an open op is a remark; an op that ends ``:info`` may take effect at any later
-time, and so may one that never ends. An event without any :process belongs to one nameless client (Elle's
-paper prints histories so). Completions alone make a history too, as in Elle: each op then began, for all that
-is known, when its process had ended the one before it. Sources: jepsen.history client-op?, knossos.history,
-knossos.cli read-history.
+The events are interpreted as Jepsen's own tools interpret them:
+
+- A process that is named by a keyword, such as a nemesis or a logger, is not a client. Its events are
+  dropped.
+- A client's ``:info`` event without an open operation is only a remark, and is dropped.
+- An operation that ends with ``:info``, or never ends, may take effect at any later time.
+- Events without a ``:process`` belong to one unnamed client. Elle's paper prints histories in this way.
+- A history may consist of completions only, as in Elle. Each operation is then assumed to have begun when the
+  previous operation of its process ended.
+
+Sources: jepsen.history client-op?, knossos.history, knossos.cli read-history.
 """
 
 from __future__ import annotations
@@ -22,14 +27,19 @@ from outlast.history.formats.limits import ReadingTimeoutError
 from outlast.history.op import Ops, Outcome
 
 REBALANCED: Final = "rebalanced"
-"""The error of an op of a Kafka test that was answered with a :rebalance-log: what it polled need not be in order."""
+"""The error text of a Kafka test's operation that has a ``:rebalance-log``. Its polls need not be in order."""
 STRAY_INFO: Final = "of type :info without an invocation"
-"""Why a client's remark is dropped."""
+"""The reason that is reported when a client's remark is dropped."""
 _OUTCOMES: Final = {":ok": Outcome.OK, ":fail": Outcome.FAIL, ":info": Outcome.INFO}
 
 
 class Event(NamedTuple):
-    """What matters of an event. outcome: None for an invocation. dropped: why it is no client's, else None."""
+    """The relevant fields of an event.
+
+    Attributes:
+        outcome: None for an invocation.
+        dropped: Why the event does not belong to a client, or None if it does.
+    """
 
     f: str
     outcome: Outcome | None
@@ -42,7 +52,7 @@ class Event(NamedTuple):
 
 
 def at_line(error: HistoryError, line: int) -> HistoryError:
-    """Return an error that names no line, with a line."""
+    """Return a copy of an error, with a line number added."""
     message = str(error).removeprefix(f"{error.file}: ")
     return HistoryError(message, file=error.file, line=line, hint=error.hint)
 
@@ -50,10 +60,15 @@ def at_line(error: HistoryError, line: int) -> HistoryError:
 def event_ops(
     events: Iterable[tuple[Any, int]], file: str | None, line_of: Callable[[int], int] = int
 ) -> Ops:
-    """Return the client ops of events, each a map as EDN reads it, with its place.
+    """Pair events into client operations, consuming them one at a time. O(n).
 
-    line_of: the line of a place. Raises HistoryError, naming the line, for an event without a type, a completion
-    without invocation, and two ops open on one process. Events are taken one by one. O(n).
+    Args:
+        events: Each event as a parsed EDN map, together with its position.
+        line_of: Converts a position to a line number.
+
+    Raises:
+        HistoryError: An event has no type, a completion has no invocation, or a process has two open
+            operations. The error names the line.
     """
     pairer = EventPairer(file)
     source = iter(events)
@@ -78,7 +93,7 @@ def event_ops(
 
 
 _Following = dict[Any, deque[dict[str, Any]]]
-"""The completions of each process that are still to come, where a history has no invocations."""
+"""The remaining completions of each process, in a history that has no invocations."""
 
 
 def _is_client(event: dict[str, Any]) -> bool:
@@ -114,7 +129,7 @@ def _function(event: dict[str, Any]) -> str:
 
 
 def read_event(form: Any, file: str | None) -> Event:
-    """Return the event that a form is. Raises HistoryError, without a line, for a form that is none."""
+    """Convert a parsed form to an event. Raises HistoryError, without a line number, if it is not a valid event."""
     if not isinstance(form, dict):
         shown = f"{form!r:.60}" if isinstance(form, str | int | float) else f"a {type(form).__name__}"
         raise HistoryError(f"expected an event as a map, got {shown}", file=file)

@@ -17,7 +17,7 @@ _HISTORIES: Final = {
     "history.txt": "jepsen-txt",
     "history.txt.gz": "jepsen-txt",
 }
-"""In order of preference: history.txt has no times."""
+"""The history files in order of preference. ``history.txt`` comes last, because it has no timestamps."""
 _BINARY: Final = ("test.jepsen", "test.fressian")
 
 

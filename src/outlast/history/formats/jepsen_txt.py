@@ -1,6 +1,7 @@
-"""Jepsen's ``history.txt``: process, type, function, value and perhaps an error, tabs between, one event a line.
+"""Reads Jepsen's ``history.txt``.
 
-Each field but the error is EDN. Source: jepsen.util op->str, print-history.
+Each line is one event with tab-separated fields: process, type, function, value and an optional error. Every
+field except the error is EDN. Source: jepsen.util op->str, print-history.
 """
 
 from __future__ import annotations
@@ -43,9 +44,9 @@ def _events(lines: Iterable[str], file: str | None) -> Iterator[tuple[dict[str, 
 
 
 def _form(text: str, file: str | None, line: int) -> Any:
-    """Return the one form of a field."""
+    """Parse a field, which must contain exactly one EDN form."""
     try:
-        forms = read_forms(f"[{text}\n]")  # in brackets, or the items of a lone vector would be forms
+        forms = read_forms(f"[{text}\n]")  # without the brackets, a lone vector would be unwrapped
     except HistoryError as error:
         message = str(error).partition(": ")[2]
         raise HistoryError(f"{message}: {text.strip()[:60]!r}", file=file, line=line) from None

@@ -1,8 +1,8 @@
-"""Histories in JSON, as elle-cli takes them: Jepsen's events, as objects in one array or one after another.
+"""Reads Jepsen's events in the JSON form that elle-cli accepts: objects in one array, or one after another.
 
-``type`` and ``f`` are keywords there and strings here, and so are the functions of micro-operations. Keys of objects
-that read as integers are integers: JSON has no others. A process called "nemesis" is no client.
-Source: ligurio/elle-cli, cli.clj read-json-history.
+``type``, ``f`` and the functions of micro-operations are keywords in EDN and strings in JSON. An object key
+that looks like an integer is read as one, because JSON has no integer keys. A process called "nemesis" is not
+a client. Source: ligurio/elle-cli, cli.clj read-json-history.
 """
 
 from __future__ import annotations
@@ -25,7 +25,11 @@ _NO_CLIENTS: Final = ("nemesis", ":nemesis")
 
 
 def read_json(stream: TextIO, file: str | None = None) -> Ops:
-    """Return the client ops of a history in JSON: the general reader. Raises HistoryError, naming the line."""
+    """Return the client operations of a JSON history. This is the general reader.
+
+    Raises:
+        HistoryError: The history is invalid. The error names the line.
+    """
     return event_ops(_events(stream, file), file)
 
 
@@ -35,7 +39,7 @@ def _events(stream: TextIO, file: str | None, first_line: int = 1) -> Iterator[t
 
 
 def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
-    """Read the rest of a file as if the events before it were one empty object."""
+    """Parse the rest of a file, with the earlier events replaced by one empty object."""
     return islice(_events(io.StringIO(opening.strip() + "{}" + rest), file, line), 1, None)
 
 

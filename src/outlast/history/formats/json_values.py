@@ -1,4 +1,4 @@
-"""Reads JSON values one by one: the items of one array, or values one after another, in a file of any length."""
+"""A streaming reader for a JSON file of any length, which holds either one array or a sequence of values."""
 
 from __future__ import annotations
 
@@ -10,13 +10,19 @@ from outlast.errors import HistoryError
 
 _CHUNK: Final = 1 << 20
 _NEAR: Final = 16
-"""An error this close to the end of what was read may be the end's own: a literal, number or escape cut in two."""
+"""A parse error this close to the end of the buffer may only mean that a literal, number or escape is cut off."""
 
 
 def json_values(stream: TextIO, file: str | None, line: int = 1) -> Iterator[tuple[Any, int]]:
-    """Yield each value with the line it begins on. Raises HistoryError, naming the line, for what is no JSON.
+    """Yield each value with the line on which it begins. O(length).
 
-    line: the line on which the stream begins. Holds one chunk and one value at a time. O(length).
+    Only one chunk and one value are in memory at a time.
+
+    Args:
+        line: The number of the stream's first line.
+
+    Raises:
+        HistoryError: The text is not valid JSON. The error names the line.
     """
     text = _Text(stream, file, line)
     if text.skip("") == "[":
@@ -34,7 +40,7 @@ def json_values(stream: TextIO, file: str | None, line: int = 1) -> Iterator[tup
 
 
 class _Text:
-    """What was read and not yet taken. line: of the character at ``at``."""
+    """A buffer of text that has been read from the stream. ``at`` is the next character, and ``line`` its line."""
 
     def __init__(self, stream: TextIO, file: str | None, line: int) -> None:
         self.stream, self.file = stream, file
@@ -43,23 +49,23 @@ class _Text:
         self.decode = json.JSONDecoder().raw_decode
 
     def error(self, message: str, offset: int | None = None) -> HistoryError:
-        """Return an error at an offset of the buffer, by default here."""
+        """Return an error for the line at a buffer offset. The default is the current position."""
         line = self.line if offset is None else self.line + self.buffer.count("\n", self.at, offset)
         return HistoryError(message, file=self.file, line=line)
 
     def more(self) -> bool:
-        """Read on; False at the end."""
+        """Read more text into the buffer. Return False at the end of the stream."""
         read = self.stream.read(self.size)
         self.buffer, self.at = self.buffer[self.at :] + read, 0
         return bool(read)
 
     def advance(self, count: int) -> None:
-        """Take some characters."""
+        """Consume ``count`` characters."""
         self.line += self.buffer.count("\n", self.at, self.at + count)
         self.at += count
 
     def skip(self, besides: str) -> str:
-        """Take white space, and these characters; return the one that follows, "" at the end."""
+        """Skip white space and the characters in ``besides``. Return the next character, or "" at the end."""
         passed = " \t\r\n" + besides
         while True:
             at = self.at
@@ -72,21 +78,21 @@ class _Text:
                 return ""
 
     def value(self) -> tuple[Any, int]:
-        """Take a value; return it and its line."""
+        """Consume one value, and return it with its line."""
         self.size = _CHUNK
         while True:
             try:
                 value, end = self.decode(self.buffer, self.at)
             except json.JSONDecodeError as error:
                 cut = error.msg.startswith("Unterminated") or len(self.buffer) - error.pos < _NEAR
-                self.size *= 2  # a long value is decoded again as often as its length doubles
+                self.size *= 2  # doubling keeps the total cost of re-parsing a long value linear
                 problem = self.error(
                     f"invalid JSON: {error.msg}", error.pos
-                )  # before reading on moves the buffer
+                )  # Build the error now, because more() moves the buffer.
                 if cut and self.more():
                     continue
                 raise problem from None
-            except ValueError:  # Python's own limit
+            except ValueError:  # Python's limit on the digits of an integer
                 raise self.error("a number has more than 4,300 digits") from None
             line = self.line
             self.advance(end - self.at)

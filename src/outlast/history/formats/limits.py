@@ -1,6 +1,6 @@
-"""Bounds on reading a history: its size, also after decompression, and the time that reading takes.
+"""Limits on reading a history: its uncompressed size, and the time that reading takes.
 
-They hold for every reader within ``limited``, so that the readers need not pass them to one another.
+The limits apply to every reader that runs inside ``limited``, so readers do not have to pass them around.
 """
 
 from __future__ import annotations
@@ -26,14 +26,20 @@ class ReadingTimeoutError(HistoryError):
 
 @dataclass(slots=True)
 class ReadLimits:
-    """deadline: monotonic ns. max_bytes: for all files together. sizes: the bytes of each file so far."""
+    """The limits on one read of a history, and the sizes that have been counted against them.
+
+    Attributes:
+        deadline: A monotonic time in ns.
+        max_bytes: The limit on the total size of all files.
+        sizes: The number of bytes seen so far in each file.
+    """
 
     deadline: int | None = None
     max_bytes: int | None = None
     sizes: dict[str, int] = field(default_factory=dict)
 
     def count(self, file: str, size: int) -> None:
-        """Note that a file holds at least size bytes. Raises HistoryError beyond max_bytes."""
+        """Record that a file has at least ``size`` bytes. Raises HistoryError if the total exceeds ``max_bytes``."""
         if self.max_bytes is None or size <= self.sizes.get(file, 0):
             return
         self.sizes[file] = size
@@ -51,7 +57,7 @@ _LIMITS: Final[ContextVar[ReadLimits | None]] = ContextVar("read_limits", defaul
 
 @contextmanager
 def limited(deadline: int | None, max_bytes: int | None) -> Iterator[None]:
-    """Bound all reading within the block."""
+    """Apply these limits to all reading within the block."""
     token = _LIMITS.set(ReadLimits(deadline, max_bytes))
     try:
         yield
@@ -60,7 +66,7 @@ def limited(deadline: int | None, max_bytes: int | None) -> Iterator[None]:
 
 
 def current_limits() -> ReadLimits:
-    """Return the limits in force; outside ``limited`` there are none."""
+    """Return the active limits. Outside ``limited``, nothing is limited."""
     return _LIMITS.get() or ReadLimits()
 
 

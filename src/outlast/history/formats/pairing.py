@@ -1,4 +1,8 @@
-"""Pairs columns of events into ops with numpy: what ``EventPairer`` does one event at a time."""
+"""Pairs event columns into operations. This is the vectorised equivalent of ``EventPairer``.
+
+A stable sort by process finds the previous event of each event's process. A completion belongs to that
+previous event if it is an invocation. The cost is O(n log n) for n events.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +22,11 @@ from outlast.history.op import I16, I32, I64, NEVER, NONE, Ops, Outcome
 
 _INVOKE: Final = -1
 _NO_CLIENT: Final = -2
-"""Kinds of event, beside the outcomes."""
+"""The event kinds other than completions. A completion's kind is its ``Outcome``."""
 
 
 def paired(columns: EventColumns) -> Ops:
-    """Return the client ops of events. Raises HistoryError for the first that makes no sense. O(n log n)."""
+    """Return the client operations. Raises HistoryError for the first invalid event. O(n log n)."""
     pairs = _EventPairs(columns)
     check_deadline()
     invoked, completed = pairs.invoked, pairs.completed
@@ -33,7 +37,7 @@ def paired(columns: EventColumns) -> Ops:
     invoke_ns, complete_ns = pairs.of_ops(pairs.clock())
     invoke_pos, complete_pos = pairs.of_ops(np.cumsum(pairs.kept) - 1)
     dropped = pairs.dropped()
-    del pairs  # its columns by event are large
+    del pairs  # free its per-event columns, which are large
     check_deadline()
     error, error_names = _errors(columns, completed)
     valued = np.where(outcome == int(Outcome.OK), completed, invoked)
@@ -63,11 +67,17 @@ def paired(columns: EventColumns) -> Ops:
 
 
 class _EventPairs:
-    """Which event completes which.
+    """Matches each completion with its invocation.
 
-    By event: kind; f, an index into functions; time, NONE without one; kept, whether it is part of an op.
-    By op: the events invoked and completed, the latter −1 if there is none. A process is an integer, or NONE plus an
-    index into names.
+    Internally, a process is represented by its integer, or by NONE plus an index into ``names``.
+
+    Attributes:
+        kind: For each event, its ``Outcome``, ``_INVOKE`` or ``_NO_CLIENT``.
+        f: For each event, an index into ``functions``.
+        time: For each event, its time, or NONE if it has none.
+        kept: For each event, whether it is part of an operation.
+        invoked: For each operation, the index of its invocation.
+        completed: For each operation, the index of its completion, or -1 if it has none.
     """
 
     def __init__(self, columns: EventColumns) -> None:
@@ -95,7 +105,7 @@ class _EventPairs:
         self.completed = self._pair(previous)
 
     def _previous(self) -> I64:
-        """Return for each event the one before it of the same client, −1 if there is none."""
+        """Return, for each event, the index of the same client's previous event, or -1 if there is none."""
         events = np.flatnonzero(self.kept)
         process = self.columns.integers(events, self._processes)
         order = grouped(process)
@@ -109,7 +119,10 @@ class _EventPairs:
         return previous
 
     def _pair(self, previous: I64) -> I64:
-        """Return the completion of each op. A process has an op open exactly when its last event was an invocation."""
+        """Return the index of each operation's completion.
+
+        A process has an open operation if and only if its previous event was an invocation.
+        """
         invokes, completes = self.kind == _INVOKE, self.kind >= 0
         is_open = (previous >= 0) & invokes[previous]
         self.kept &= is_open | (self.kind != int(Outcome.INFO))
@@ -127,7 +140,7 @@ class _EventPairs:
         return completed
 
     def _error(self, event: int, opened: int | None) -> HistoryError:
-        """Return why an event is wrong. opened: the invocation that its process has open."""
+        """Return the error for an invalid event. ``opened`` is the open invocation of its process, if any."""
         file, f = self.columns.file, self.functions[self.f[event]]
         process = self._process(int(self.columns.integers(np.array([event]), self._processes)[0]))
         if opened is None:
@@ -142,7 +155,7 @@ class _EventPairs:
         return self.names[code - NONE] if code < NONE + len(self.names) else code
 
     def process_column(self) -> tuple[I32, dict[int, str] | None]:
-        """Return the number of each op's process, and the names of those that are no small integers themselves."""
+        """Return each operation's process number, and the names of the processes that are not small integers."""
         column = self.columns.integers(self.invoked, self._processes)
         if column.min() >= 0 and column.max() <= general.PROCESS_MAX:
             return column.astype(np.int32), None
@@ -152,12 +165,12 @@ class _EventPairs:
         return np.array([codes[process] for process in processes], dtype=np.int32)[which], names
 
     def function_column(self) -> tuple[I16, tuple[str, ...]]:
-        """Return the code of each op's function, and their names."""
+        """Return each operation's function code, and the names of the functions."""
         codes, order = _by_first_use(self.f[self.invoked])
         return codes.astype(np.int16), tuple(self.functions[code] for code in order)
 
     def clock(self) -> I64:
-        """Raise the time of each event to be later than that of all before it, in place, and return the times."""
+        """Make the times of the kept events strictly increasing, in place, and return them."""
         clock, count = self.time, np.cumsum(self.kept)
         clock[~self.kept | (clock < 0)] = 0
         clock -= count
@@ -166,13 +179,13 @@ class _EventPairs:
         return clock
 
     def of_ops(self, by_event: I64) -> tuple[I64, I64]:
-        """Return a column of events for each op's invocation, and for its completion; NEVER without one."""
+        """Return a per-event column's values at each operation's invocation and at its completion, or NEVER."""
         at_completion = by_event[self.completed]
         at_completion[self.completed < 0] = NEVER
         return by_event[self.invoked], at_completion
 
     def dropped(self) -> Dropped | None:
-        """Return the events that are part of no op."""
+        """Return a summary of the events that are not part of any operation."""
         left = Counter(self.columns.shape[~self.kept].tolist())
         counts: Counter[str] = Counter()
         for shape, count in left.items():
@@ -183,14 +196,14 @@ class _EventPairs:
 
 
 def _bounded(number: Any) -> int:
-    """Return a time or a process that a column can hold."""
+    """Return a time or a process unchanged. Raises GeneralReaderNeededError if it does not fit a column."""
     if type(number) is not int or abs(number) > general.TIME_NS_MAX:
         raise GeneralReaderNeededError
     return number
 
 
 def _by_first_use(codes: I64 | I32) -> tuple[I64, list[int]]:
-    """Return codes numbered again in the order in which they first occur, and the old code of each new one."""
+    """Renumber codes in order of first occurrence. Return the new codes, and the old code of each new one."""
     order = grouped(codes)
     begins = np.flatnonzero(np.diff(codes[order], prepend=codes[order[0]] ^ 1))
     firsts = order[begins]
@@ -200,7 +213,7 @@ def _by_first_use(codes: I64 | I32) -> tuple[I64, list[int]]:
 
 
 def _used(columns: EventColumns, events: I64) -> list[int]:
-    """Return the shapes of some events."""
+    """Return the distinct shapes of the given events."""
     shapes: list[int] = np.flatnonzero(np.bincount(columns.shape[events])).tolist()
     return shapes
 
@@ -208,7 +221,11 @@ def _used(columns: EventColumns, events: I64) -> list[int]:
 def _values(
     columns: EventColumns, invoked: I64, valued: I64
 ) -> tuple[I64, tuple[str, ...] | None, I64, list[str | None] | None]:
-    """Return the columns key, key_names, value and payload. valued: the event that has each op's value."""
+    """Return the columns ``key``, ``key_names``, ``value`` and ``payload``.
+
+    Args:
+        valued: For each operation, the event that holds its value.
+    """
     shapes, asking, used = columns.shapes, _used(columns, invoked), _used(columns, valued)
     functions, values = [shapes[each].f for each in used], [shapes[each].value for each in used]
     independent = all(
@@ -244,7 +261,7 @@ def _keys(columns: EventColumns, events: I64, keys: dict[int, Any]) -> tuple[I64
 
 
 def _errors(columns: EventColumns, completed: I64) -> tuple[I32, tuple[str, ...]]:
-    """Return the column of errors and their names, in the order of the completions."""
+    """Return the error column and the error names, which are numbered in order of completion."""
     texts = [shape.error for shape in columns.shapes]
     has_error = np.array([text is not None for text in texts])[columns.shape[completed]]
     ops = np.flatnonzero(has_error & (completed >= 0))

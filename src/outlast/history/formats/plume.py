@@ -1,7 +1,8 @@
-"""Plume's text, which PolySI, IsoVista and AWDIT read and write too: ``r(key,value,session,transaction)`` a line.
+"""Reads Plume's text format, which PolySI, IsoVista and AWDIT also use.
 
-A transaction −1 is one that was aborted: its writes did not happen, its reads say nothing. A read of 0 where nobody
-wrote 0 is one of the initial state. Sources: PolySI's TextHistoryLoader, AWDIT's formats.rs.
+Each line is ``r(key,value,session,transaction)`` or ``w(…)``. Transaction -1 marks an aborted transaction:
+its writes did not happen, and its reads are ignored. A read of 0 saw the initial state, unless some
+transaction wrote 0 to that key. Sources: PolySI's TextHistoryLoader, AWDIT's formats.rs.
 """
 
 from __future__ import annotations

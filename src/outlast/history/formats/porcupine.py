@@ -18,9 +18,12 @@ OUTCOMES: Final = {"ok": Outcome.OK, "fail": Outcome.FAIL, "info": Outcome.INFO}
 
 
 def read_porcupine_kv(text: str, file: str | None = None) -> Ops:
-    """Return the ops (get, put, append on string keys) of Porcupine's key-value log.
+    """Return the operations in Porcupine's key-value log: get, put and append on string keys. O(length).
 
-    A key is "" until it is written. Raises HistoryError, naming the line, for a line that is no op. O(length).
+    A key has the value "" until it is written.
+
+    Raises:
+        HistoryError: A line is not a valid event. The error names the line.
     """
     pairer = EventPairer(file)
     for number, line in numbered_lines(text):

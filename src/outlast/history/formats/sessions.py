@@ -1,7 +1,8 @@
-"""Histories that know sessions of transactions and no time: Plume's, DBCop's, Cobra's.
+"""Builds operations from histories that have sessions of transactions but no times: Plume, DBCop and Cobra.
 
-What happened before what is said within a session only. So all transactions overlap, and the order of a process is the
-order in which its transactions begin; levels that need real time then find none to hold them to.
+These histories order transactions only within a session. All transactions are therefore made to overlap, and
+each session's order is kept as the order of its invocations. Consistency levels that depend on real time then
+have no real-time order to check.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from outlast.history.op import Ops, Outcome
 
 @dataclass(slots=True)
 class SessionTxn:
-    """A transaction of a session. mops: [``r`` or ``w``, key, value] each, as in ``Txns``."""
+    """A transaction in a session. Each item of ``mops`` is [``r`` or ``w``, key, value], as in ``Txns``."""
 
     session: Any
     mops: list[list[Any]] = field(default_factory=list)
@@ -26,9 +27,11 @@ class SessionTxn:
 
 
 def session_ops(transactions: Iterable[SessionTxn], *, initial: int | None = None) -> Ops:
-    """Return the transactions as ops, in the given order within each session.
+    """Return the transactions as operations, keeping their order within each session. O(n).
 
-    initial: the value that says that a key was not written yet, where nobody wrote that value to it. O(n).
+    Args:
+        initial: The value that represents an unwritten key. A read of it becomes a read of nil, unless some
+            transaction wrote this value to that key.
     """
     txns = list(transactions)
     written = {mop[1] for txn in txns for mop in txn.mops if mop[0] == "w" and mop[2] == initial is not None}

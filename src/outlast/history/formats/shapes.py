@@ -1,7 +1,8 @@
-"""What a skeleton means. The general reader reads it once, with a placeholder integer in each slot.
+"""Interprets skeletons, so that the fast path needs no grammar of its own.
 
-So the fast path has no grammar of its own. An event with placeholders is a *shape*, and stands for every record with
-that skeleton. A skeleton has no shape if its integers could change more than their own places, as in a set.
+The general reader parses each skeleton once, with a placeholder integer in each slot. The resulting event is
+a *shape*, and represents every record with that skeleton. A skeleton has no shape if its integers could
+affect more than their own positions. In a set, for example, they affect the order and the number of members.
 """
 
 from __future__ import annotations
@@ -16,17 +17,17 @@ from outlast.history.formats.skeletons import FLOAT, NUMBER, RUN
 
 SLOTS_MAX: Final = 1000
 _PREFIX: Final = str(random.SystemRandom().randrange(10**13 + 1, 10**14, 2))
-"""What placeholders begin with. It is random so that no file holds it, in whatever spelling."""
+"""The prefix of every placeholder. It is random, so that no file contains it in any notation."""
 _BASE: Final = int(_PREFIX) * 10 * SLOTS_MAX
-"""A placeholder is this number plus its slot, plus SLOTS_MAX if the slot is a run."""
+"""A placeholder is this number plus its slot's index, plus ``SLOTS_MAX`` if the slot is a run."""
 _FLOAT: Final = f"0.{_PREFIX}"
-"""The placeholder of every float. The prefix is odd, so repr writes all of it."""
+"""The placeholder for every float. The prefix is odd, so it has no trailing zero that ``repr`` would drop."""
 _SLOT: Final = re.compile(b"[" + NUMBER + RUN + FLOAT + b"]")
 _PLACEHOLDER: Final = re.compile(_PREFIX + r"([01])(\d{3})")
 
 
 def with_placeholders(skeleton: bytes) -> bytes:
-    """Return a skeleton of at most SLOTS_MAX slots as text that the general reader can read."""
+    """Fill a skeleton's slots with placeholders, so that it can be parsed. It may have at most ``SLOTS_MAX`` slots."""
     numbers = iter(range(_BASE, _BASE + SLOTS_MAX))
 
     def placeholder(slot: re.Match[bytes]) -> bytes:
@@ -37,18 +38,18 @@ def with_placeholders(skeleton: bytes) -> bytes:
 
 
 def slot_of(value: Any) -> int:
-    """Return the slot that a value is the placeholder of, −1 if it is none."""
+    """Return the slot that a placeholder represents, or -1 if the value is not the placeholder of an integer."""
     return value - _BASE if type(value) is int and _BASE <= value < _BASE + SLOTS_MAX else -1
 
 
 def template(text: str) -> tuple[str, list[tuple[int, bool]]]:
-    """Return a text with %s for its placeholders, and for each its slot and whether that is a run."""
+    """Replace a text's placeholders with ``%s``. Return the result, and (slot, is a run) for each placeholder."""
     slots = [(int(slot), is_run == "1") for is_run, slot in _PLACEHOLDER.findall(text)]
     return _PLACEHOLDER.sub("%s", text.replace("%", "%%")) if slots else text, slots
 
 
 def shape_of(form: Any) -> Event | None:
-    """Return the event of a form with placeholders; None if each such record must be read by itself."""
+    """Return the shape of a form with placeholders, or None if each such record must be parsed individually."""
     try:
         event = read_event(form, None)
     except HistoryError:
@@ -59,15 +60,15 @@ def shape_of(form: Any) -> Event | None:
         all(type(each) is int or _PREFIX not in repr(each) for each in (event.process, event.f, event.key))
         and _only_fills(event.value, in_strings=False)
         and _only_fills(form.get(":error"), in_strings=True)
-        and f"{_PREFIX}1" not in (event.error or "")  # errors keep the spacing of a run
+        and f"{_PREFIX}1" not in (event.error or "")  # an error text needs a run's original spacing
         and _FLOAT not in (event.error or "")
-        and type(form.get(":rebalance-log")) not in (int, float)  # it counts unless it is 0
+        and type(form.get(":rebalance-log")) not in (int, float)  # the result depends on whether it is 0
     )
     return event if fits else None
 
 
 def _only_fills(value: Any, *, in_strings: bool) -> bool:
-    """Whether other integers in the places of the placeholders leave the rest of a value as it is."""
+    """Return whether replacing the placeholders with other integers would leave the rest of a value unchanged."""
     if value is None or type(value) is int:
         return True
     if isinstance(value, str):

@@ -1,7 +1,11 @@
-"""Takes the integers out of a text with numpy, and cuts what is left into records.
+"""Extracts the integers from a text with numpy, and splits what remains into records.
 
-``{:process 3, :value [7 8 9]}`` has the skeleton ``{:process NUMBER, :value [RUN]}``. Most records of a history share a
-few skeletons. Nothing here knows strings or comments: the reader of a skeleton finds out what its slots stand for.
+What remains of a record is its *skeleton*, and each position from which something was removed is a *slot*.
+For example, ``{:process 3, :value [7 8 9]}`` has the skeleton ``{:process NUMBER, :value [RUN]}``. Most
+records of a history share a few skeletons, so each needs to be parsed only once.
+
+The scan is a fixed number of vectorised passes, so its cost is linear in the length of the text. It does not
+recognise strings or comments. The code that parses a skeleton determines what its slots mean.
 """
 
 from __future__ import annotations
@@ -15,25 +19,29 @@ import numpy as np
 from outlast.history.op import I64, U8, Mask
 
 NUMBER: Final = b"\xff"
-"""The slot of an integer. None of the three marks occurs in UTF-8."""
+"""Marks the slot of an integer. None of the three marker bytes can occur in UTF-8."""
 RUN: Final = b"\xfe"
-"""The slot of three or more integers that fill a pair of square brackets."""
+"""Marks the slot of a *run*: three or more integers that fill a pair of square brackets."""
 FLOAT: Final = b"\xfd"
-"""The slot of a float with three or more decimals, such as a time in seconds. Its value is not kept."""
+"""Marks the slot of a float with three or more decimals, such as a time in seconds. Its value is not kept."""
 
 _PAD: Final = b"_" * 24
-"""Put around a text, so that looking before and after a number needs no check of bounds."""
+"""Padding for both ends of a text, so that reading before and after a number needs no bounds check."""
 _DIGITS_MAX: Final = 19
-"""Of a slot; so many only below 4·10¹⁸, which holds nanoseconds since 1970 and fits every column."""
+"""The maximum number of digits in a slot.
+
+A number of this length is extracted only if it is below 4·10¹⁸. That covers nanoseconds since 1970, and fits
+every column.
+"""
 _LINE_END: Final = re.compile(rb"\}(?=[ \t,]*(?:;|\n[\s,]*[{#;]))")
 _RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
-"""Where a record probably ends. A wrong cut leaves a piece that does not parse, which is joined with the next."""
+"""Matches the probable end of a record. After a wrong split, the piece fails to parse and is joined with the next."""
 _LINE_BYTES_MAX: Final = 2048
-"""If skeletons of lines are longer on average, a line is taken to hold many records."""
+"""If the lines' skeletons are longer than this on average, each line is assumed to hold many records."""
 _LAST_DIGITS: Final = np.array(
     [0x0F0F0F0F0F0F0F0F >> 8 * (8 - n) << 8 * (8 - n) for n in range(9)], np.uint64
 )
-"""By n: the mask of the values of the last n digits in a little-endian word."""
+"""Entry n masks the numeric values of the last n ASCII digits in a little-endian word."""
 _FOLDS: Final = ((8, 10, 0x00FF00FF00FF00FF), (16, 100, 0x0000FFFF0000FFFF), (32, 10_000, 0xFFFFFFFF))
 
 
@@ -49,10 +57,14 @@ _AFTER: Final = _table(b" \t\n,])}")
 
 @dataclass(frozen=True, slots=True)
 class Skeletons:
-    """records: their skeletons, each without its closing brace; the text after the last one is left out.
+    """The result of scanning a text.
 
-    slots: the integer of each slot, in order; for a run, its number in the table of runs.
-    removed (slots + 1): by how many bytes the skeletons are shorter than the text, before each slot.
+    Attributes:
+        records: The skeleton of each record, without its closing brace. The text after the last record is
+            left out.
+        slots: The integer in each slot, in order. For a run, this is its number in the table of runs.
+        removed: How many bytes shorter the skeletons are than the text, up to each slot. It has one more
+            entry than ``slots``.
     """
 
     records: list[bytes]
@@ -61,7 +73,11 @@ class Skeletons:
 
 
 def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeletons:
-    """Return the records of a text in UTF-8. runs: numbers the texts of runs; new ones are added. O(length)."""
+    """Split a UTF-8 text into skeletons and the values of their slots. O(length).
+
+    Args:
+        runs: Maps the text of each run to its number. New runs are added to it.
+    """
     padded = _PAD + text + _PAD
     data = np.frombuffer(padded, dtype=np.uint8)
     digit = (data - np.uint8(ord("0"))) < 10
@@ -77,7 +93,7 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
     floats = floats[(first[floats + 1] == end[floats] + 1) & ends[floats + 1] & (digits[floats + 1] >= 3)]
     float_start = start[floats]
     if not plain.all():
-        in_word = ~plain  # its digits stay in the skeleton
+        in_word = ~plain  # these digits stay in the skeleton
         in_word[floats] = in_word[floats + 1] = keep[end[floats]] = False
         keep[_spans(first[in_word], end[in_word])] = True
         plain[floats], end[floats] = True, end[floats + 1]
@@ -113,13 +129,13 @@ def count_slots(skeleton: bytes) -> int:
 
 
 def _spans(low: I64, high: I64) -> I64:
-    """Return all numbers of the ranges [low, high)."""
+    """Return the concatenation of the ranges [low, high)."""
     sizes = high - low
     return np.repeat(high - np.cumsum(sizes), sizes) + np.arange(int(sizes.sum()))
 
 
 def _runs(data: U8, start: I64, end: I64, is_integer: Mask, *, is_json: bool) -> tuple[I64, I64]:
-    """Return the first and the last integer of each run, as indices into start and end."""
+    """Return the first and the last integer of each run, as indices into ``start`` and ``end``."""
     gap, after = start[1:] - end[:-1], data[end[:-1]]
     linked = (after == ord(",")) & ((gap == 1) | ((gap == 2) & (data[end[:-1] + 1] == ord(" "))))
     if not is_json:
@@ -133,7 +149,7 @@ def _runs(data: U8, start: I64, end: I64, is_integer: Mask, *, is_json: bool) ->
 
 
 def _integers(text: bytes, end: I64, digits: I64) -> I64:
-    """Return the values of the digits before each end, eight digits at a time."""
+    """Parse the digits that precede each ``end``, eight digits at a time."""
     words = np.ndarray((len(text) - 7,), dtype="<u8", buffer=text, strides=(1,))
     word = words[end - 8] & _LAST_DIGITS.take(np.minimum(digits, 8))
     for bits, factor, mask in _FOLDS:
