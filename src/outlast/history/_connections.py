@@ -1,4 +1,7 @@
-"""The connection probe's record. The probe appends one JSON array a line, so a kill loses no finished attempt."""
+"""The connection probe's log of attempts.
+
+The probe appends one JSON array per line, so no finished attempt is lost if the probe is killed.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +20,11 @@ class ConnectionAttempt(NamedTuple):
     """One attempt to open a connection through the route and commit on it.
 
     Attributes:
-        start_ns: When it began, monotonic.
+        start_ns: The monotonic time at which it began.
         end_ns: When it committed, failed or was abandoned.
-        outcome: ``refused`` if the login or the write returned an error. ``probe-failed`` is a defect of the probe.
-        error: The reason, unless it committed.
+        outcome: ``refused`` means that the login or the write returned an error. ``probe-failed`` means a
+            defect in the probe itself.
+        error: Why it did not commit.
     """
 
     start_ns: int
@@ -34,12 +38,12 @@ class ConnectionAttempt(NamedTuple):
 
 
 def read_attempts(folder: Path) -> tuple[ConnectionAttempt, ...]:
-    """Return a run's attempts in the order of their starts; () if it had no probe. Raises HistoryError."""
+    """Return a run's attempts, sorted by start time, or () if the run had no probe. Raises HistoryError."""
     return tuple(sorted(_read(folder / CONNECTIONS_FILE, 0)[0]))
 
 
 class ConnectionWatch:
-    """Follows the record of a running probe.
+    """Follows the log of a running connection probe.
 
     Attributes:
         commits: How many attempts have committed.

@@ -1,4 +1,4 @@
-"""A way in which a lab differs from the files that it was imported from, and how reports word it."""
+"""The differences between a lab and the files that it was imported from, and their wording in reports."""
 
 from __future__ import annotations
 
@@ -11,22 +11,23 @@ from outlast.history.wording import plural
 
 ACCEPT_OPTION: Final = "--accept-differences"
 ENTIRE_FILE: Final = "this configuration"
-"""``yours`` of a difference that concerns no particular setting."""
+"""The value of ``LabDifference.yours`` when a difference does not concern a particular setting."""
 LAB_GAP: Final = "lab_gap"
-"""The note of a run that names something that the user's files need and its lab lacked, such as a script."""
+"""The key of the run note that names something that the user's files need and the lab lacked, such as a script."""
 _PLACES_MAX: Final = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LabDifference(Documented):
-    """Something that the lab replaces, drops, moves or adds.
+    """Something in the user's files that the lab replaces, drops, moves or adds.
 
     Attributes:
         line: None if the file lacks a setting, or if the difference concerns the entire file.
-        yours: The setting's name, or what the files amount to. It never quotes a value that may be a secret.
+        yours: The setting's name, or a summary of what the files specify. It never quotes a value that may be
+            a secret.
         lab: What the lab does instead.
-        decisive: Whether it can change who is promoted, whether commits survive, whether a node rejoins, or how
-            clients find the primary.
+        decisive: Whether it can change which node is promoted, whether commits survive, whether a node
+            rejoins, or how clients find the primary.
     """
 
     file: str
@@ -48,7 +49,10 @@ def differences_in(cluster: Mapping[str, object]) -> tuple[LabDifference, ...]:
 
 
 def described(differences: Iterable[LabDifference], *, decisive: bool = True) -> list[str]:
-    """Return a line for each decisive, or each harmless, difference. One that several files repeat comes once."""
+    """Return one line for each decisive difference, or for each harmless one if ``decisive`` is false.
+
+    A difference that occurs in several places gets one line, which lists the places.
+    """
     places: dict[str, list[str]] = {}
     for one in differences:
         if one.decisive == decisive:

@@ -1,6 +1,7 @@
-"""What a run found out about a user's program, apart from its operations.
+"""What a run recorded about a user's program, apart from its operations.
 
-Each commit that the servers showed is an operation of ``commit_function``, whose key is an index into ``tables``.
+Each commit that was observed on the servers is stored as an operation whose function is
+``commit_function(workload)`` and whose key is an index into ``ProgramRecord.tables``.
 """
 
 from __future__ import annotations
@@ -11,27 +12,31 @@ from typing import Final
 OUTPUT_FILE: Final = "output.log"
 COMMITS_SUFFIX: Final = "-commits"
 UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
-"""The error of such an operation."""
+"""The error text of a commit operation that was discarded but may have been acknowledged."""
 
 HEADLINE: Final = "headline"
-"""In the details of a finding's first evidence: its result as one sentence about the program."""
+"""A key in the details of a finding's first evidence. Its value is the result, in one sentence about the program."""
 PROGRAM_CAUSES: Final = (
     "program-slow-to-recover",
     "program-exited",
     "program-sql-check",
     "program-skips-standby",
 )
-"""Causes that lie in the program. Its checks name them, and the servers' logs cannot add to that."""
+"""Causes that lie in the user's program. The program's checks set them, and the servers' logs cannot refine them."""
 
 
 def commit_function(workload: str) -> str:
-    """Return the function of the commits that the servers showed."""
+    """Return the function name of the operations that represent commits observed on the servers."""
     return workload + COMMITS_SUFFIX
 
 
 @dataclass(frozen=True, slots=True)
 class IdComparison:
-    """The result of ``stored_ids``, in distinct IDs. error: why the query failed, or ""."""
+    """The result of the ``stored_ids`` query. The counts are of distinct IDs.
+
+    Attributes:
+        error: Why the query failed, or "".
+    """
 
     stored: int = 0
     acked: int = 0
@@ -44,7 +49,7 @@ class IdComparison:
 
 @dataclass(frozen=True, slots=True)
 class Invariant:
-    """The result of one of a drill's invariants. holds: None if it could not be evaluated."""
+    """The result of one of a drill's invariants. ``holds`` is None if it could not be evaluated."""
 
     name: str
     holds: bool | None
@@ -53,17 +58,18 @@ class Invariant:
 
 @dataclass(frozen=True, slots=True)
 class ProgramRecord:
-    """One workload that ran a program.
+    """The record of one workload that ran a user's program.
 
     Attributes:
         is_measured: Whether its commits were read from the servers.
-        has_connected: False if nothing shows that it reached the database.
+        has_connected: False if there is no evidence that it reached the database.
         reports_in_batches: Whether it reports its operations only once a second.
         tables: Each combination of tables that one of its transactions wrote.
-        unrecorded: Transactions that had finished, but were not in the WAL when a server crashed.
+        unrecorded: The number of transactions that had finished but were not in the WAL when a server
+            crashed.
         skips_standby: Whether its own sessions turned off the wait for a synchronous standby.
         gaps: Why commits may be missing from the history.
-        unchecked: The writes that the method cannot see.
+        unchecked: The writes that Outlast cannot observe with this method.
         writable_ns: The times of the connection probe's commits that survived.
         connection: What Outlast added to its connection settings.
         last_lines: The end of its output.

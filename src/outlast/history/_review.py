@@ -1,4 +1,4 @@
-"""What the review of a cluster's files finds without running them."""
+"""The results of reviewing a cluster's configuration files without running them."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ class ReviewItem:
     """One remark on the user's files.
 
     Attributes:
-        line: The line that is wrong, or that of the section in which something is missing.
+        line: The line that is wrong, or the line of the section in which something is missing.
         severity: An ``error`` fails the assessment.
-        summary: What the file says. It names the setting.
+        summary: Describes what the file contains, and names the setting.
         rule: The name of the check, which stays the same between releases.
     """
 

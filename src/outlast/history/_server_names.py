@@ -1,7 +1,8 @@
-"""Names the servers that a worker could identify only by when they were started.
+"""Resolves the names of servers that a worker could identify only by their start time.
 
-Behind a pooler on each node, every server reports the same local address. A worker then records ``@`` and the server's
-start time, and the runner notes which node had that start time.
+If each node has a connection pooler, every server reports the same local address. A worker then records ``@``
+followed by the server's start time, and the process that runs the drill records which node had that start
+time.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _FILE: Final = "servers.json"
 
 
 def note_servers(recordings: Path, names: Mapping[str, str]) -> None:
-    """Add the names of nodes, each by what workers record for its server."""
+    """Add entries to the stored mapping from the identifiers that workers record to node names."""
     known = _read(recordings)
     if not names.items() <= known.items():
         recordings.mkdir(parents=True, exist_ok=True)
@@ -27,7 +28,7 @@ def note_servers(recordings: Path, names: Mapping[str, str]) -> None:
 
 
 def node_named(recordings: Path, recorded: str) -> str:
-    """Return the name of the node that a worker recorded, or "" for a server that the runner never saw."""
+    """Return the node name for an identifier that a worker recorded, or "" if that server was never observed."""
     return _read(recordings).get(recorded, "") if recorded.startswith(STARTED_AT) else recorded
 
 

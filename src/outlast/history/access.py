@@ -14,15 +14,16 @@ from outlast.registry import Registry
 _READ_FUNCTIONS: Final = ("read", "take")
 _READ_SUFFIX: Final = "-read"
 _BOOKKEEPING: Final = ("command-started", "command-ended")
-"""Recorded about a user's program. They are not sent to the database."""
+"""Functions that record events of a user's program. They are not sent to the database."""
 _READ_ONLY_SQLSTATE: Final = "25006"
 _WORKLOADS: Final = Registry[object]("workloads")
 
 
 def workload_member(workload: str, member: str) -> Any:
-    """Return an optional member of the workload with this name; None if it has none, or is no longer installed.
+    """Return an optional attribute of the named workload, or None if it has none or is no longer installed.
 
-    A stored history does not say how its workload names rows or which of its operations read.
+    This is needed because a stored history does not record how its workload names rows, or which of its
+    operations are reads.
     """
     try:
         return getattr(_WORKLOADS.get(workload), member, None)
@@ -35,9 +36,10 @@ def _only_reads(f: str) -> bool:
 
 
 def reads(ops: Ops, also: str = "") -> Mask:
-    """Return the mask of operations that only read. A ``txn`` does when none of its steps writes. O(n).
+    """Return the mask of read-only operations. A ``txn`` is read-only if none of its steps writes. O(n).
 
-    also: a workload's own function for reads.
+    Args:
+        also: The name of a workload's own read function.
     """
     mask = with_function(ops, *(f for f in ops.f_names if f != "txn" and (f == also or _only_reads(f))))
     if ops.payload is not None:
@@ -53,7 +55,7 @@ def writes(ops: Ops, read_function: str = "") -> Mask:
 
 
 def _counted_once(ops: Ops) -> Mask:
-    """Return all operations but the commits of a program that also reports its operations itself."""
+    """Return the mask of all operations, except the observed commits of a program that reports its own operations."""
     return ~with_function(
         ops,
         *(commit_function(f) for f in ops.f_names if commit_function(f) in ops.f_names and ops.f_is(f).any()),
@@ -66,9 +68,10 @@ def with_function(ops: Ops, *functions: str) -> Mask:
 
 
 def without_probes(ops: Ops, mask: Mask) -> Mask:
-    """Return the application's operations among mask, without those of clients that are pinned to a node.
+    """Remove the operations of pinned clients from ``mask``, which leaves those of the application.
 
-    Where pinned clients are the only ones, they stand for the application, except for the writes that standbys refuse.
+    If that would leave nothing, the pinned clients represent the application. Only the writes that a standby
+    rejected as read-only are then removed.
     """
     if not ops.probes:
         return mask

@@ -1,7 +1,8 @@
-"""Arrow arrays from numpy's and back, with nulls: what nanoarrow and arro3 leave to their users.
+"""Converts between numpy arrays and Arrow arrays, with nulls, which nanoarrow and arro3 leave to their users.
 
-Two small libraries do what pyarrow would (see the design notes): nanoarrow makes arrays and writes and
-reads streams, arro3 the compressed files and CSV. They hand arrays to each other through Arrow's C data interface.
+These two small libraries replace pyarrow (see the design notes). nanoarrow builds arrays, and reads and
+writes streams. arro3 handles the compressed files and CSV. They exchange arrays through Arrow's C data
+interface.
 """
 
 from __future__ import annotations
@@ -29,23 +30,28 @@ TYPES: Final = {
         "float64": na.float64(),
     }.items()
 }
-"""The types of columns that we store, by the name of numpy's."""
+"""The Arrow types of the stored columns, by numpy dtype name."""
 
 TEXT: Final = na.c_schema(na.string())
 
 
 def numbers(column: Column, absent: Mask | None = None) -> CArray:
-    """Return an array that shares a column's memory. absent: where it is null; None: nowhere."""
+    """Return an Arrow array that shares a column's memory.
+
+    Args:
+        absent: The mask of the entries that are null, or None if there are none.
+    """
     validity = None if absent is None else np.packbits(~absent, bitorder="little")
     buffers = [validity, np.ascontiguousarray(column)]
-    nulls = 0 if absent is None else -1  # −1: to be counted
+    nulls = 0 if absent is None else -1  # -1 makes Arrow count the nulls
     return na.c_array_from_buffers(TYPES[column.dtype.name], len(column), buffers, null_count=nulls)
 
 
 def texts(values: Iterable[str | bytes | None]) -> CArray:
-    """Return an array of texts, or of what encodes them; None is null. O(characters).
+    """Return an Arrow string array from strings or UTF-8 bytes. None becomes null. O(characters).
 
-    Raises OverflowError when they come to more than 2 GiB.
+    Raises:
+        OverflowError: The total size exceeds 2 GiB.
     """
     encoded = [value.encode() if isinstance(value, str) else value for value in values]
     sizes = np.fromiter(map(len, (value or b"" for value in encoded)), np.int64, len(encoded))
@@ -59,15 +65,19 @@ def texts(values: Iterable[str | bytes | None]) -> CArray:
 
 
 def null_texts(length: int) -> CArray:
-    """Return an array of length texts that are all null."""
+    """Return an Arrow string array of ``length`` nulls."""
     buffers = [np.zeros((length + 7) // 8, np.uint8), np.zeros(length + 1, np.int32), b""]
     return na.c_array_from_buffers(TEXT, length, buffers, null_count=length)
 
 
 def labels(codes: Column, names: tuple[str, ...]) -> Array:
-    """Return a dictionary array: each code's name, null for a code below 0. The names keep their order."""
+    """Return a dictionary array that maps each code to its name, and negative codes to null.
+
+    The dictionary keeps the order of ``names``.
+    """
     values = Array.from_arrow(texts(names)) if names else Array([], DataType.string())
-    # arro3 numbers names as it meets them, so each is shown to it once, in order, before the column's own
+    # arro3 numbers names in order of first appearance. To fix that order, prepend each name once, and slice
+    # this prefix off afterwards.
     shown = np.concatenate([np.arange(len(names), dtype=np.int32), codes.astype(np.int32)])
     plain = values.take(Array.from_arrow(numbers(shown, shown < 0)))
     coded = plain.cast(DataType.dictionary(DataType.int32(), DataType.string()))
@@ -82,16 +92,17 @@ def record_batch(columns: Mapping[str, CArray | Array]) -> RecordBatch:
 
 
 def fields(batch: RecordBatch | CArray) -> dict[str, CArrayView]:
-    """Return the columns of a batch by name; valid while the batch is."""
+    """Return the columns of a batch by name. The views are valid only as long as the batch is alive."""
     struct = na.c_array(batch)
     view = struct.view()
     return {child.name: view.child(index) for index, child in enumerate(struct.schema.children)}
 
 
 def column_of(view: CArrayView, absent: int | None = None) -> Column:
-    """Return an array's numbers, or a dictionary array's codes. absent: stands for null, where there are any.
+    """Return an array's numbers, or a dictionary array's codes. If nothing is null, the memory is shared.
 
-    Shares the array's memory when nothing is null.
+    Args:
+        absent: The value that replaces nulls.
     """
     values = np.asarray(view.buffer(1))[view.offset : view.offset + len(view)]
     valid = _valid(view)

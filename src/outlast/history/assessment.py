@@ -12,7 +12,7 @@ from outlast.history._review import ReviewItem
 
 
 class FindingKind(StrEnum):
-    """What went wrong, the most severe first."""
+    """The kinds of failure, from the most severe to the least."""
 
     LOST_WRITES = "lost_writes"
     TWO_WRITERS = "two_writers"
@@ -24,7 +24,7 @@ class FindingKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class TimelineEvent:
-    """One thing that happened in a real or simulated run, in seconds from the start of the load."""
+    """An event in a real or simulated run. ``at_s`` is in seconds from the start of the workload."""
 
     at_s: float
     node: str
@@ -48,15 +48,16 @@ class ConfigChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TriedRemedy:
-    """A change of settings for a finding.
+    """A change of settings that addresses a finding.
 
     Attributes:
-        settings: Keys of the cluster file, as ``--set`` takes them.
+        settings: Keys of the cluster file, in the form that ``--set`` takes.
         cost: What the user gives up.
-        verified: Whether the whole list of failures ran on a real cluster with the recommended change, and showed
-            neither the finding nor a new one. For the recommendation itself, no finding may remain.
-        corrects_review: Whether it also corrects errors that the review has found.
-        result: What that run showed, or why there was none.
+        verified: Whether every failure scenario was run on a real cluster with the recommended change, and
+            showed neither this finding nor a new one. The recommendation itself is verified only if no
+            finding remains.
+        corrects_review: Whether it also corrects errors that the review found.
+        result: What that run showed, or why it was not run.
         replay: The command that runs the drill with the change.
     """
 
@@ -77,16 +78,21 @@ class AssessedFinding:
     """One way in which the cluster breaks.
 
     Attributes:
-        status: ``confirmed`` if it happened on a real cluster, ``suspected`` if only in the simulation.
-        failure: The title of the failure that leads to it.
-        runs: The real runs of its drill that reached a verdict. ``failed`` counts those that showed it.
-        accepted: Whether it is within what the user accepts (``--rpo``), or is a wait by design that no ``--rto``
-            forbids, so that it does not fail the assessment.
-        remaining_risk: Whether it is accepted because it needs overlapping faults, or no setting prevents it.
-        by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost writes.
-        lost_window_s: The time in which the lost writes were acknowledged.
+        status: ``confirmed`` if it happened on a real cluster, or ``suspected`` if it happened only in the
+            simulation.
+        failure: The title of the failure scenario that causes it.
+        runs: The number of real runs of its drill that reached a verdict.
+        failed: The number of those runs that showed it.
+        accepted: Whether it is tolerated, so that it does not fail the assessment. That is the case if it is
+            within the user's ``--rpo``, or is an intended wait that no ``--rto`` forbids.
+        remaining_risk: Whether it is accepted because it needs overlapping faults, or because no setting
+            prevents it.
+        by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost
+            writes.
+        lost_window_s: The length of the period in which the lost writes were acknowledged.
         no_remedy: Why ``remedy`` is None.
-        other_failures: The titles of further failures with the same kind of finding and the same remedy.
+        other_failures: The titles of other failure scenarios with the same kind of finding and the same
+            remedy.
     """
 
     kind: FindingKind
@@ -114,12 +120,15 @@ class AssessedFinding:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TestedFailure:
-    """The measured RPO and RTO of one kind of failure. ``meets_rpo`` and ``meets_rto`` are None if not judged.
+    """The measured RPO and RTO of one failure scenario.
 
     Attributes:
-        note: Why the outage is not a recovery time, or was not judged.
-        fails_with: The findings of this failure that fail an assessment.
-        outage_ended: False if writes had not resumed when the drill ended, so that outage_s is a lower bound.
+        meets_rpo: None if the RPO was not checked.
+        meets_rto: None if the RTO was not checked.
+        note: Why the outage is not a recovery time, or why it was not checked.
+        fails_with: The findings of this scenario that fail an assessment.
+        outage_ended: False if writes had not resumed when the drill ended. ``outage_s`` is then a lower
+            bound.
     """
 
     __test__ = False  # pytest would collect it by its name
@@ -159,7 +168,7 @@ class SimulationEffort:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecoveryObjectives:
-    """The user's objectives; None where none was stated. An RPO is a number of writes or a time."""
+    """The user's objectives. Each is None if it was not set. An RPO is a number of writes or a duration."""
 
     rto_s: float | None = None
     rpo_writes: int | None = None
@@ -171,15 +180,16 @@ class Assessment:
     """Everything that the reports of an assessment show.
 
     Attributes:
-        cluster: The cluster in one line: manager, versions, nodes and synchronous mode.
+        cluster: A one-line description of the cluster: manager, versions, nodes and synchronous mode.
         store: The directory with the drill files, the runs and this result.
         replay: The command that repeats the assessment.
-        ended: Why it ended.
-        warnings: What was assumed, and remarks on the configuration or the simulation.
-        differences: How the labs differed from the user's files. Unless ``differences_accepted``, a decisive one rules
-            out a pass.
-        recommendation: One change for all findings. ``patch_file`` holds its diffs, and ``tested_with_fix`` its runs.
-        review: What was read from the user's files, without a lab.
+        ended: Why the assessment ended.
+        warnings: Assumptions, and remarks on the configuration or the simulation.
+        differences: How the labs differed from the user's files. A decisive difference rules out a pass,
+            unless ``differences_accepted`` is true.
+        recommendation: One change that addresses all findings. ``patch_file`` holds its diffs, and
+            ``tested_with_fix`` holds the results of its runs.
+        review: The results of reviewing the user's files, which needs no lab.
     """
 
     verdict: Literal["pass", "fail", "unknown"]

@@ -1,4 +1,4 @@
-"""The stored result of an assessment: one document beside its drill files. Its runs have stores of their own."""
+"""Stores an assessment's result as one document next to its drill files. Its runs are stored separately."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def save_assessment(folder: Path, assessment: Assessment) -> None:
 
 @contextlib.contextmanager
 def in_use(folder: Path) -> Iterator[None]:
-    """Mark a directory as that of a running assessment, until the with block or the process ends."""
+    """Mark a directory as belonging to a running assessment, until the block or the process ends."""
     handle = os.open(folder, os.O_RDONLY)
     try:
         with contextlib.suppress(OSError):  # a file system without locks
@@ -60,7 +60,7 @@ def load_assessment(folder: Path) -> Assessment:
     from pydantic import (
         TypeAdapter,
         ValidationError,
-    )  # here: it is slow to import, and most listings do without
+    )  # imported late, because it is slow to import and most listings do not need it
 
     path = folder / FILE
     document = read_envelope(path, "assessment", VERSION).get("document")

@@ -1,10 +1,10 @@
-"""The store of a campaign: what was asked for, and one row for each run that has ended.
+"""Stores a campaign: its plan, and one row for each finished run.
 
 campaign.json   {"format": "outlast-campaign", "version": 1, "document": the plan}
-runs.jsonl      one JSON object a run, on the disk before the next run begins; what was killed half-way through
-                a line is not there
-runs.parquet    the same rows for other programs, written whenever a campaign stops
-stores/         the stores of runs that did not pass
+runs.jsonl      One JSON object per run, synced to disk before the next run begins. A partial last line,
+                which a kill can leave, is ignored.
+runs.parquet    The same rows, for other programs. It is written whenever the campaign stops.
+stores/         The stored runs that did not pass.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ FORMAT: Final = "outlast-campaign"
 VERSION: Final = 1
 DRILL: Final = "drill"
 SYSTEM: Final = "system"
-"""The keys by which a cell names its drill, and its preset or cluster file. Any other key is a setting."""
+"""The keys with which a cell names its drill, and its preset or cluster file. Any other key is a setting."""
 _ROWS: Final = "runs.jsonl"
 _PARQUET: Final = "runs.parquet"
 _STORES: Final = "stores"
@@ -39,11 +39,15 @@ _STORES: Final = "stores"
 
 @dataclass(frozen=True, slots=True)
 class CampaignPlan:
-    """What a campaign runs. drill: its name. cells: the settings of each group of runs, ``key=value``.
+    """What a campaign runs.
 
-    command: the words of ``outlast`` that make one run, without its cell's settings and its seed. seed: of the first
-    run of each cell; the next has one more. digest: of all that was resolved, so that only the same goes on.
-    reuse_labs: whether a run may take the lab of an earlier one.
+    Attributes:
+        drill: The drill's name.
+        cells: The ``key=value`` settings of each group of runs.
+        command: The ``outlast`` arguments for one run, without the cell's settings and the seed.
+        seed: The seed of each cell's first run. It increases by one with each run.
+        digest: A digest of the resolved inputs, so that a campaign is resumed only if they are unchanged.
+        reuse_labs: Whether a run may reuse the lab of an earlier run.
     """
 
     drill: str
@@ -58,12 +62,18 @@ class CampaignPlan:
 
 @dataclass(frozen=True, slots=True)
 class CampaignRun:
-    """A run that has ended. settings, number: which one of the plan it was. tries: how often it was begun.
+    """The row of a finished run. A measurement is None if no check produced it.
 
-    signature: what failed and why, without what differs from run to run; "" for a pass. reason: in a sentence.
-    store: its folder, "" for a pass, whose store is not kept. Figures are None where no check measured them.
-    is_repeat: it repeats, on a fresh lab, the run of the same number that failed on a reused one; it is in no rate.
-    outage_s: the downtime that was held to the limit, which may be that of new connections.
+    Attributes:
+        settings: The settings of the run's cell.
+        number: The run's number within its cell.
+        tries: How many times the run was started.
+        signature: What failed and why, without the details that vary between runs. It is "" for a pass.
+        reason: The reason for the verdict, in one sentence.
+        outage_s: The downtime that was compared with the limit. It may be the downtime of new connections.
+        store: The run's directory. It is "" for a pass, whose data is not kept.
+        is_repeat: Whether this run repeats, on a new lab, the run with the same number that failed on a
+            reused lab. Repeats do not count towards any rate.
     """
 
     settings: str
@@ -91,7 +101,11 @@ class CampaignRun:
 
 
 class CampaignRows:
-    """A campaign's plan and its rows, in memory. repeats: by the settings and number of the run that each repeats."""
+    """A campaign's plan and rows, in memory.
+
+    Attributes:
+        repeats: The repeated runs, keyed by the settings and the number of the original run.
+    """
 
     def __init__(self, plan: CampaignPlan, runs: Sequence[CampaignRun] = ()) -> None:
         self.plan = plan
@@ -99,33 +113,33 @@ class CampaignRows:
         self.repeats = {(run.settings, run.number): run for run in runs if run.is_repeat}
 
     def add(self, run: CampaignRun) -> None:
-        """Add the row of a run that has ended."""
+        """Add the row of a finished run."""
         if run.is_repeat:
             self.repeats[run.settings, run.number] = run
         else:
             self.runs.append(run)
 
     def discard(self, store: str) -> None:
-        """Give up the store of a run that passed or is started again. By default, it stays."""
+        """Discard the stored data of a run that passed or is being retried. This base class keeps it."""
 
     def close(self) -> None:
-        """Finish after the last run."""
+        """Called after the last run."""
 
 
 class CampaignStore(CampaignRows):
-    """A campaign's folder: its plan, and its rows as they come."""
+    """A campaign on disk. Each row is written as soon as it is added."""
 
     def __init__(
         self, folder: Path, plan: CampaignPlan, runs: Sequence[CampaignRun] = (), end: int = 0
     ) -> None:
-        """end: bytes of the file of rows that hold whole ones."""
+        """``end`` is the offset in ``runs.jsonl`` at which the last complete row ends."""
         super().__init__(plan, runs)
         self.folder = folder
         self._end = end
 
     @classmethod
     def create(cls, folder: Path, plan: CampaignPlan) -> CampaignStore:
-        """Store a plan in a folder that is there. Raises HistoryError when it cannot be written."""
+        """Store a plan in an existing directory. Raises HistoryError if it cannot be written."""
         try:
             stored = {"format": FORMAT, "version": VERSION, "document": asdict(plan)}
             write_atomic(folder / FILE, json.dumps(stored, indent=1), synced=True)
@@ -136,7 +150,7 @@ class CampaignStore(CampaignRows):
 
     @classmethod
     def load(cls, folder: Path) -> CampaignStore:
-        """Return a stored campaign. Raises HistoryError naming the file, and the line, that cannot be read."""
+        """Return a stored campaign. Raises HistoryError if it cannot be read."""
         path = folder / FILE
         stored = read_envelope(path, "campaign", VERSION)
         try:
@@ -149,7 +163,7 @@ class CampaignStore(CampaignRows):
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
-        """Be the only process that runs the campaign for the length of a with block. Raises UnavailableError."""
+        """Lock the campaign until the block ends. Raises UnavailableError if another process is running it."""
         with (self.folder / "lock").open("w") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -161,15 +175,15 @@ class CampaignStore(CampaignRows):
 
     @property
     def stores(self) -> Path:
-        """The folder of the runs' own stores."""
+        """The directory in which the campaign's runs are stored."""
         return self.folder / _STORES
 
     def add(self, run: CampaignRun) -> None:
-        """Write the row of a run to the disk. Raises HistoryError when that cannot be done."""
+        """Append a run's row and sync it to disk. Raises HistoryError if that fails."""
         path = self.folder / _ROWS
         try:
             with path.open("r+b" if path.exists() else "wb") as file:
-                file.truncate(self._end)  # what a campaign had begun to write when it was killed
+                file.truncate(self._end)  # drop a partial row that a killed campaign left
                 file.seek(self._end)
                 file.write(json.dumps(asdict(run)).encode() + b"\n")
                 file.flush()
@@ -180,19 +194,19 @@ class CampaignStore(CampaignRows):
         super().add(run)
 
     def discard(self, store: str) -> None:
-        """Remove the store of a run that is not kept, with all that the run had beside it."""
+        """Delete a stored run, together with the rest of its subdirectory of ``stores``."""
         if Path(store).is_relative_to(self.stores):
             shutil.rmtree(self.stores / Path(store).relative_to(self.stores).parts[0], ignore_errors=True)
 
     def close(self) -> None:
-        """Remove what runs have left that have no row, and write the rows as Parquet. Raises HistoryError."""
+        """Delete the stored runs that no row refers to, and write the rows as Parquet. Raises HistoryError."""
         kept = {Path(run.store).parent.name for run in (*self.runs, *self.repeats.values()) if run.store}
         for folder in self.stores.iterdir():
             if folder.name not in kept:
                 shutil.rmtree(folder, ignore_errors=True)
         if not self.runs:
             return
-        from arro3.io import read_json, write_parquet  # here: who only reads a campaign does without
+        from arro3.io import read_json, write_parquet  # imported late, because readers do not need it
 
         try:
             with atomic_path(self.folder / _PARQUET) as new:
@@ -202,7 +216,7 @@ class CampaignStore(CampaignRows):
 
 
 def _read_rows(path: Path) -> tuple[list[CampaignRun], int]:
-    """Return the rows of all whole lines, and where these end. O(bytes). Raises ValueError, TypeError."""
+    """Return the rows of all complete lines, and the offset at which they end. Raises ValueError or TypeError."""
     text = path.read_bytes() if path.exists() else b""
     end = text.rfind(b"\n") + 1
     rows = json.loads(b"[" + b",".join(text[:end].splitlines()) + b"]")
@@ -210,8 +224,8 @@ def _read_rows(path: Path) -> tuple[list[CampaignRun], int]:
 
 
 def _schema() -> Schema:
-    """Return the columns of the rows for Arrow: numbers, texts and flags."""
-    from arro3.core import DataType, Field, Schema  # here, for the same reason
+    """Return the Arrow schema of the rows, which is derived from the fields of ``CampaignRun``."""
+    from arro3.core import DataType, Field, Schema  # imported late, because readers do not need it
 
     kinds = {
         "int": DataType.int64(),

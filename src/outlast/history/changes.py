@@ -1,4 +1,7 @@
-"""What a consumer of logical replication received. It appends one JSON object a line, so a kill loses no line."""
+"""The log of what a logical replication consumer received.
+
+The consumer appends one JSON object per line, so no complete line is lost if it is killed.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +18,14 @@ CHANGES_FILE: Final = "changes.jsonl"
 
 @dataclass(frozen=True, slots=True)
 class StreamStarted:
-    """The consumer began to stream from a node. The server starts at the later of offset_lsn and slot_lsn.
+    """The consumer began to stream from a node. The server starts at the later of ``offset_lsn`` and ``slot_lsn``.
 
-    offset_lsn: where the consumer asked to start. confirmed_lsn: how far it had confirmed to any server. slot_lsn: the
-    slot's confirmed_flush_lsn. created: the slot was missing, and the consumer created it. origin: the consumer is a
-    subscriber server, and its offset that of its replication origin.
+    Attributes:
+        offset_lsn: The position at which the consumer asked to start.
+        confirmed_lsn: The highest position that the consumer had confirmed to any server.
+        slot_lsn: The slot's ``confirmed_flush_lsn``.
+        created: Whether the slot was missing, so that the consumer created it.
+        origin: Whether the consumer is a subscriber server, whose offset comes from its replication origin.
     """
 
     node: str
@@ -33,7 +39,7 @@ class StreamStarted:
 
 @dataclass(frozen=True, slots=True)
 class RowDelivered:
-    """An inserted row arrived with its commit. lsn: the end of the commit record."""
+    """An inserted row arrived together with its commit. ``lsn`` is the end of the commit record."""
 
     value: int
     lsn: int
@@ -41,7 +47,7 @@ class RowDelivered:
 
 @dataclass(frozen=True, slots=True)
 class StreamBroke:
-    """The stream ended or could not start. sqlstate: "" unless the server gave one."""
+    """The stream ended or could not start. ``sqlstate`` is "" unless the server sent one."""
 
     sqlstate: str
     message: str
@@ -71,7 +77,7 @@ def event_line(event: StreamEvent) -> str:
 
 
 def read_changes(folder: Path) -> tuple[StreamEvent, ...]:
-    """Return the events in a run's folder, () where it had no consumer. Raises HistoryError."""
+    """Return the events in a run's directory, or () if the run had no consumer. Raises HistoryError."""
     path = folder / CHANGES_FILE
     try:
         *lines, _unfinished = path.read_bytes().split(b"\n")

@@ -10,21 +10,21 @@ from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 CLUSTER_LOGS: Final = "logs"
-"""Their key among the notes of a run."""
+"""The key of the run note that holds the log lines and events."""
 LOG_RULES: Final = "log_rules"
-"""The note that names the system whose log rules apply, where that is not the run's own."""
+"""The key of the run note that names the system whose log rules apply, if that is not the run's own system."""
 _RULE_SETTINGS: Final = "rule_settings"
-"""The note with the settings that those rules ask about, where the cluster file does not hold them."""
+"""The key of the run note with the settings that the log rules need and the cluster file does not contain."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunLogEntry(Documented):
-    """A log line or an event, with its repeats.
+    """A log line or an event, merged with its repeats.
 
     Attributes:
-        at_s: Seconds since the load began.
+        at_s: Seconds since the workload started.
         source: The name of the log, or the type and reason of the event.
-        times: How many lines that differ only in figures it stands for.
+        times: How many lines this entry represents. They differ only in their numbers.
     """
 
     at_s: float
@@ -35,13 +35,17 @@ class RunLogEntry(Documented):
 
     @property
     def counted_text(self) -> str:
-        """Its text, and how often it came."""
+        """The text, followed by the number of occurrences if it was repeated."""
         return self.text if self.times == 1 else f"{self.text} ({self.times} times)"
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterLogs(Documented):
-    """What the nodes logged and their orchestrator reported. notes: what is missing, and how the clients connected."""
+    """What the nodes logged and what their orchestrator reported.
+
+    Attributes:
+        notes: Remarks on what is missing, and on how the clients connected.
+    """
 
     lines: tuple[RunLogEntry, ...] = ()
     events: tuple[RunLogEntry, ...] = ()

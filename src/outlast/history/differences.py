@@ -10,7 +10,7 @@ from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 DIFFERENCES: Final = "differences"
-"""Their key among the notes of a run."""
+"""The key of the run note that holds the differences."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,9 +18,12 @@ class SettingDifference(Documented):
     """One setting of one program.
 
     Attributes:
-        default: The program's own; "" if it is unset by default, None if Outlast does not know it.
-        stated: Whether the cluster, the drill or --set stated it; otherwise Outlast or its profile chose it.
-        affects_failover: Whether it can change when a failover happens, what it loses or how long clients wait.
+        default: The program's own default. It is "" if the setting is unset by default, and None if Outlast
+            does not know it.
+        stated: Whether the cluster file, the drill or ``--set`` specified it. Otherwise, Outlast or its
+            profile chose it.
+        affects_failover: Whether it can change when a failover happens, what it loses or how long clients
+            wait.
     """
 
     program: str

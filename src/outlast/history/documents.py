@@ -18,28 +18,28 @@ T = TypeVar("T")
 
 
 class Documented:
-    """Base of a dataclass whose document holds its fields, in their order."""
+    """A base for dataclasses whose JSON document consists of their fields, in order."""
 
     __slots__ = ()
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
+        """Return the JSON document that is stored and printed."""
         return document_of(self)
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> Self:
-        """Return the value that a document holds. Raises as ``value_of`` does."""
+        """Build an instance from its document. See ``value_of`` for the errors."""
         return value_of(cls, document)
 
 
 def document_of(value: Any, keys: str = "", /, **given: object) -> dict[str, JSON]:
-    """Return a dataclass as a document. A value inside it that has a ``to_document`` is written by that.
+    """Convert a dataclass to a JSON document. A nested value that has a ``to_document`` method is converted by it.
 
     Args:
         value: The dataclass.
-        keys: The attributes to write, in order and separated by spaces; all fields by default. ``*name`` stands for
-            the keys of that attribute's own document, or for none if it is None.
-        given: What to write for some of the keys, instead of the attribute.
+        keys: The attributes to write, in order and separated by spaces. The default is all fields. ``*name``
+            inlines the keys of that attribute's own document, or nothing if the attribute is None.
+        given: Values to write for some of the keys, in place of the attributes.
     """
     document: dict[str, JSON] = {}
     for key in keys.split() or [field.name for field in fields(value)]:
@@ -65,15 +65,17 @@ def _plain(value: Any) -> Any:
 
 
 def value_of(kind: type[T], document: Mapping[str, Any], /, **given: object) -> T:
-    """Return the dataclass that a document holds, with the tuples, enums and dataclasses that its annotations name.
+    """Build a dataclass from a JSON document, restoring the tuples, enums and dataclasses in its annotations.
 
-    A field that an older version did not store has its default, and keys that are not fields are left out. Raises
-    KeyError, TypeError or ValueError for a document of something else.
+    A field that an older version did not store gets its default. Keys that are not fields are ignored.
 
     Args:
         kind: The dataclass.
-        document: As ``document_of`` wrote it.
-        given: Fields that are not read from the document.
+        document: A document that ``document_of`` wrote.
+        given: Values for fields that are not read from the document.
+
+    Raises:
+        KeyError, TypeError, ValueError: The document does not match the dataclass.
     """
     if not isinstance(document, Mapping):
         raise TypeError(f"expected an object for {kind.__name__}, got {type(document).__name__}")
@@ -86,14 +88,15 @@ def value_of(kind: type[T], document: Mapping[str, Any], /, **given: object) -> 
 
 @cache
 def _field_reader(kind: type, name: str) -> Callable[[Any], Any]:
-    # One field at a time: a field that is always given may name a type that only type checkers import.
+    # Resolve one field's annotation at a time, because a field that the caller always supplies may have a
+    # type that is imported only for type checking.
     owner = next(base for base in kind.__mro__ if name in get_annotations(base))
     alone = SimpleNamespace(__annotations__={name: get_annotations(owner)[name]})
     return _reader(get_type_hints(alone, vars(sys.modules[owner.__module__]))[name])
 
 
 def _reader(hint: Any) -> Callable[[Any], Any]:
-    """Return what turns a JSON value into a value of the annotated type."""
+    """Return a function that converts a JSON value to the annotated type."""
     origin, arguments = get_origin(hint), get_args(hint)
     if origin in (Union, UnionType) and len(arguments) == 2 and arguments[1] is NoneType:
         present = _reader(arguments[0])

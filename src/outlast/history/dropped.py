@@ -1,4 +1,4 @@
-"""The ops of a foreign history from which a reader has dropped events, such as those of a nemesis."""
+"""Tracks the events that a reader dropped from another tool's history, such as the events of a nemesis."""
 
 from __future__ import annotations
 
@@ -13,7 +13,12 @@ _REASONS_SHOWN: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class Dropped:
-    """Events that became no ops. counts: how many, by reason. acknowledged: the functions that they report as ok."""
+    """The events that did not become operations.
+
+    Attributes:
+        counts: The number of dropped events, by reason.
+        acknowledged: The functions that dropped events report as ``ok``.
+    """
 
     counts: Mapping[str, int]
     acknowledged: frozenset[str] = frozenset()
@@ -27,7 +32,7 @@ class Dropped:
 
 @dataclass(frozen=True, slots=True)
 class ForeignOps(Ops):
-    """Ops that were paired from events. dropped: the events that were left over, None if there were none."""
+    """Operations that were built by pairing events. ``dropped`` holds the remaining events, or is None."""
 
     dropped: Dropped | None = field(default=None, repr=False)
 

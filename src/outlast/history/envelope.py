@@ -11,7 +11,7 @@ from outlast.errors import HistoryError
 from outlast.former_name import FORMER_NAME
 
 RUN_VERSION: Final = 1
-"""The version of ``run.json``. It is here so that a listing need not import the store, which brings Arrow."""
+"""The format version of ``run.json``. It is defined here so that listings need not import the store, and Arrow."""
 
 
 def read_envelope(path: Path, kind: str, newest: int) -> dict[str, Any]:

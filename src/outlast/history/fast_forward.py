@@ -10,17 +10,21 @@ from outlast.history.documents import Documented
 from outlast.history.history import FaultRecord
 
 FAST_FORWARD: Final = "fast_forward"
-"""The name of the drill's key, of the entry in a fault's details, and of the check."""
+"""The name that the drill's key, the entry in a fault's details, and the check all share."""
 
 SKIPPED_DETECTION: Final = (
     "Fast-forward: detection was skipped, so downtime and availability were not checked"
 )
-"""What a report on many runs says."""
+"""The notice in a report that covers many runs."""
 
 
 @dataclass(frozen=True, slots=True)
 class DetectionSkip(Documented):
-    """The outcome for one node. evidence: what was done, or why it could not be done."""
+    """The result of skipping failure detection for one node.
+
+    Attributes:
+        evidence: What was done, or why it could not be done.
+    """
 
     node: str
     skipped: bool

@@ -1,6 +1,7 @@
-"""A run's history: the ops of its clients and everything they must be read against.
+"""A run's history: the clients' operations, and everything else that checkers compare them with.
 
-Frozen, and free of any live thing: it is read from a store and can be judged years later.
+A history is immutable and refers to nothing that is running, so it can be loaded from a stored run and
+checked years later.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
-if TYPE_CHECKING:  # numpy: most commands look at no op
+if TYPE_CHECKING:  # these import numpy, which most commands do not need
     from outlast.history._connections import ConnectionAttempt
     from outlast.history._programs import ProgramRecord
     from outlast.history.changes import StreamEvent
@@ -23,20 +24,20 @@ JSON = str | int | float | bool | None | list["JSON"] | dict[str, "JSON"]
 
 
 POWER_LOSS: Final = "power_loss"
-"""The fault that takes with it what was not synced to a disk."""
+"""The fault that discards whatever was not synced to disk."""
 
 
 class Ending(StrEnum):
     """Why a fault did not last until it was healed."""
 
     COMPLETED = "completed"
-    """A one-off action was over, such as a reboot or a switchover."""
+    """A one-time action finished, such as a reboot or a switchover."""
     RECOVERED = "recovered"
     """The cluster got rid of the fault by itself, for example by restarting a killed process."""
     INTERRUPTED = "interrupted"
     """Another step of the timeline ended it, for example by powering off its host."""
     LEAKED = "leaked"
-    """It should have lasted and did not, so the run did not test what it was meant to."""
+    """The fault ended although it should have lasted, so the run did not test what it was meant to test."""
     HUNG = "hung"
     """The manager accepted an operation and did not finish it in time."""
 
@@ -45,11 +46,18 @@ class Ending(StrEnum):
 class FaultRecord:
     """One injection of a fault.
 
-    targets: nodes or hosts it was applied to. planned_ns: when the plan wanted it; started_ns, at_ns: when its
-    injection began and had returned; healing_ns, healed_ns: when its healing began and had returned, None if never.
-    effective: whether ``evidence`` shows that it took effect; None when that is unknown. details: what the
-    injection decided. ended_ns: when its effect ended, if that was before its healing. ending: why, an ``Ending``,
-    or "" for a fault that held until it was healed; ending_evidence: what showed that.
+    Attributes:
+        targets: The nodes or hosts to which it was applied.
+        planned_ns: When the plan scheduled it.
+        started_ns: When the injection began.
+        at_ns: When the injection returned.
+        healing_ns: When the healing began, or None if it never did.
+        healed_ns: When the healing finished, or None if it never did.
+        effective: Whether ``evidence`` shows that the fault took effect, or None if that is unknown.
+        details: The choices that the injection made, and what was measured of its effect.
+        ended_ns: When its effect ended, if that was before the healing.
+        ending: Why it ended early, as an ``Ending``, or "" if it lasted until it was healed.
+        ending_evidence: The evidence for ``ending``.
     """
 
     fault: str
@@ -67,51 +75,59 @@ class FaultRecord:
     ending: str = ""
     ending_evidence: str = ""
     permanent: bool = False
-    """Whether the drill said ``heal: never``, so that it stayed through the final read."""
+    """Whether the drill specified ``heal: never``, so that the fault stayed active through the final read."""
     left_down: tuple[str, ...] = ()
     """The targets whose server stayed down after the healing, because only an operator would start it."""
 
     @property
     def end_ns(self) -> int | None:
-        """When the fault really ended, by itself or by its healing; None if it never did."""
+        """When the fault actually ended, by itself or by being healed, or None if it never did."""
         return self.healed_ns if self.ended_ns is None else self.ended_ns
 
     @property
     def means(self) -> tuple[str, ...]:
-        """By what it was done, where kernels differ in what they have."""
+        """The mechanisms that implemented the fault. They can differ between kernels."""
         return means(self.details)
 
 
 def excused_nodes(faults: Iterable[FaultRecord]) -> frozenset[str]:
-    """Return the members that need not be back at the end of a run, because they are never healed or started."""
+    """Return the members that need not be back at the end of a run, because they are never healed or restarted."""
     return frozenset(
         name for fault in faults for name in (fault.targets if fault.permanent else fault.left_down)
     )
 
 
 def means(details: Mapping[str, JSON]) -> tuple[str, ...]:
-    """Return what a fault noted as its ``mechanisms``."""
+    """Return the ``mechanisms`` entry of a fault's details."""
     mechanisms = details.get("mechanisms")
     return tuple(str(name) for name in mechanisms) if isinstance(mechanisms, list) else ()
 
 
 NO_POSITION: Final = "running, position not shown"
-"""The state of a node that answers, but refuses to show its timeline or its position in the log."""
+"""The state of a node that responds, but refuses to report its timeline or its log position."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeObservation:
-    """What one node showed at one moment, sampled during the run.
+    """The state of one node at one moment during the run.
 
-    role: ``primary``, ``standby`` or ``""`` when the node did not answer. timeline, lsn: 0 when unknown.
-    source: who said so (``node`` itself, ``manager``, ``dcs``, ``replication``: the primary of its standbys,
-    ``consensus``: which member leads the store, role ``leader``).
-    durability: what a primary waits for before it acknowledges: ``off`` (nothing), ``local`` (its own disk, by
-    synchronous_commit), ``async`` (its own disk, since no standby is named) or ``sync`` (a standby); "" for others.
-    replay_lag_s: with the source ``replication``, what the
-    primary says of this standby: the longest lag since the observation before; state is the standby's then.
-    lag_bytes: likewise, what it has not replayed now. synced: False for a server that syncs nothing to its disk
-    (fsync=off), so that what it waits for is in memory only.
+    Attributes:
+        source: Where the observation came from. ``node`` is the node itself, ``manager`` the cluster manager,
+            ``dcs`` the leader key, and ``balancer`` the load balancer. ``replication`` is the primary's
+            report on a standby. ``consensus`` names the member that leads the consensus store, with the role
+            ``leader``.
+        role: ``primary``, ``standby``, or "" if the node did not respond.
+        timeline: 0 if it is unknown.
+        lsn: 0 if it is unknown.
+        state: For the source ``replication``, this is the standby's state as the primary reports it.
+        durability: What a primary waits for before it acknowledges a commit. It is ``off`` (nothing),
+            ``local`` (its own disk, because of ``synchronous_commit``), ``async`` (its own disk, because no
+            standby is named) or ``sync`` (a standby). It is "" for other nodes.
+        replay_lag_s: For the source ``replication``, the standby's highest lag since the previous
+            observation.
+        lag_bytes: For the source ``replication``, how much WAL the standby has not yet replayed.
+        synced: False for a server that runs with ``fsync=off``, whose commits are acknowledged while they are
+            only in memory.
     """
 
     at_ns: int
@@ -128,12 +144,12 @@ class NodeObservation:
 
 
 TOOL: Final = "tool"
-"""Outlast's own process and its load's, among the names of those whose resources are sampled."""
+"""The node name in resource samples that represents Outlast's own process and its workers."""
 
 
 @dataclass(frozen=True, slots=True)
 class ResourceSample:
-    """What a member held at one moment: anonymous resident memory, open descriptors, and its host's files."""
+    """A member's resource usage at one moment: anonymous resident memory, open descriptors, and its host's files."""
 
     at_ns: int
     node: str
@@ -144,14 +160,17 @@ class ResourceSample:
 
 
 NO_TABLE = "no such table"
-"""What a node's content hash says of a table that it does not have."""
+"""The hash that is recorded for a table that a node does not have."""
 
 
 @dataclass(frozen=True, slots=True)
 class Said:
-    """What a program said in its log: the first of ``times`` lines that differ in figures only.
+    """A line from a program's log. It represents ``times`` lines that differ only in their numbers.
 
-    log: its name. last_ns: when the last of them came; 0 where that is not known.
+    Attributes:
+        at_ns: The time of the first of these lines.
+        log: The name of the log.
+        last_ns: The time of the last of these lines, or 0 if that is unknown.
     """
 
     at_ns: int
@@ -163,7 +182,7 @@ class Said:
 
     @property
     def words(self) -> str:
-        """Who said what, how often, in a clause."""
+        """The line formatted for a message, with its log, its node and its number of repeats."""
         often = f" ({self.times} times)" if self.times > 1 else ""
         return f"{self.log} on {self.node}: {self.text}{often}"
 
@@ -206,11 +225,18 @@ class FinalRead:
 
 @dataclass(frozen=True, slots=True)
 class RestoredRead:
-    """What a server held that was restored from a backup and the archive, once the load was over.
+    """The contents of a server that was restored from a backup and the WAL archive after the workload ended.
 
-    target: in words. backup: its label. timeline: its own; lsn: where that begins. took_s: until it took writes.
-    before_ns, after_ns: monotonic; the instant that was restored to lies between them, None for the archive's end.
-    values: what a workload's table held, by workload, sorted int64. trouble: why nothing was restored, or "".
+    Attributes:
+        target: A description of the recovery target.
+        backup: The backup's label.
+        timeline: The restored server's own timeline.
+        lsn: The position at which that timeline begins.
+        took_s: How long it took until the server accepted writes.
+        before_ns, after_ns: Monotonic times that bracket the recovery target. They are None if the target is
+            the end of the archive.
+        values: The sorted int64 values in each workload's table, by workload.
+        trouble: Why nothing was restored, or "".
     """
 
     target: str

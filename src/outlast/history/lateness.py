@@ -1,4 +1,4 @@
-"""How late the tool itself was during a run, and how much processor time it and the cluster were kept waiting for."""
+"""Outlast's own delays during a run, and how long it and the cluster had to wait for a CPU."""
 
 from __future__ import annotations
 
@@ -9,18 +9,21 @@ from typing import Final
 from outlast.units import NS_PER_S
 
 SPAN_NS_MIN: Final = NS_PER_S // 2
-"""In a few milliseconds any machine is busy."""
+"""The shortest period that is evaluated. Over a few milliseconds, any machine can look overloaded."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lateness:
-    """What a run noted of its own machine.
+    """A run's measurements of the load on its own machine.
 
-    samples: (monotonic ns, wanted s, stolen s), one a second or so, both counted since the machine booted: the time in
-    which some program waited for a core (pressure, proc_pressure(5)), and the time that each core on average was in
-    another machine's hands (steal, proc_stat(5)). lags: (monotonic ns, seconds) of the times at which the tool's own
-    loop came late. fault_late_s: how late the latest fault was, of those whose target was there. look_s: the longest
-    that a server that answered took to say what it is.
+    Attributes:
+        samples: About one sample per second, as (monotonic ns, CPU pressure in s, CPU steal time in s). Both
+            values are cumulative. CPU pressure is the time in which some task waited for a CPU
+            (proc_pressure(5)). Steal time is the time that the hypervisor gave to other machines, averaged
+            over the cores (proc_stat(5)).
+        lags: Each time that Outlast's event loop woke up late, as (monotonic ns, delay in s).
+        fault_late_s: The longest delay of an injection, excluding those that waited for a target.
+        look_s: The longest time that a server took to answer a probe.
     """
 
     samples: tuple[tuple[int, float, float], ...] = ()
@@ -29,9 +32,10 @@ class Lateness:
     look_s: float = 0.0
 
     def shares(self, start_ns: int, end_ns: int) -> tuple[float, float]:
-        """Return (wanted, stolen) as shares, 0 to 1, of the time from start_ns to end_ns, as far as it was sampled.
+        """Return CPU pressure and steal time between two times, each as a fraction from 0 to 1.
 
-        Of less than SPAN_NS_MIN they say nothing, and are 0.
+        The period is extended to the nearest samples. If they span less than ``SPAN_NS_MIN``, both results
+        are 0.
         """
         moments = [sample[0] for sample in self.samples]
         first = max(0, bisect_right(moments, start_ns) - 1)
@@ -43,7 +47,7 @@ class Lateness:
         return min(1.0, (until[1] - since[1]) / took_s), min(1.0, (until[2] - since[2]) / took_s)
 
     def lag_s(self, start_ns: int, end_ns: int) -> float:
-        """Return the longest lag of the tool's own loop that touches the time from start_ns to end_ns, seconds."""
+        """Return the longest event loop lag that overlaps the period from ``start_ns`` to ``end_ns``."""
         return max(
             (lag for at_ns, lag in self.lags if start_ns <= at_ns and at_ns - lag * NS_PER_S <= end_ns),
             default=0.0,

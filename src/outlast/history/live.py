@@ -1,8 +1,9 @@
-"""What a run shows while it lasts: one small file in its folder, replaced as a whole twice a second.
+"""Reads the live status of a run: one small file in its directory, which is replaced atomically twice a second.
 
-``RUN/live.json`` is written by the tool and read by whoever wants to look: ``status``, the exporter, a page. Each lab
-says where its newest run is, in a file ``live-run`` of its own folder and of its exporter's (a host sees no other).
-This is the reader, and imports next to nothing; ``feed`` is the writer.
+``outlast.run.live_feed`` writes ``RUN/live.json``. Its readers include ``status``, the exporter and the live
+page. A file named ``live-run`` in a lab's directory points to the lab's newest run. The exporter's directory
+gets a copy of that file, because a host cannot see other directories of the lab. This module keeps its
+imports to a minimum.
 """
 
 from __future__ import annotations
@@ -23,10 +24,13 @@ VERSION: Final = 1
 
 @dataclass(frozen=True, slots=True)
 class LiveFault:
-    """A fault of the run. Times are seconds from the start of the load.
+    """A fault of the run. All times are in seconds from the start of the workload.
 
-    at_s, healed_s: when its injection and its healing had returned. start_s, end_s: when it really began and ended;
-    end_s is None while it holds.
+    Attributes:
+        at_s: When the injection returned.
+        healed_s: When the healing finished.
+        start_s: When the fault actually began.
+        end_s: When the fault actually ended, or None while it is active.
     """
 
     fault: str
@@ -40,13 +44,18 @@ class LiveFault:
 
 @dataclass(frozen=True, slots=True)
 class Live:
-    """A run at one moment.
+    """The status of a run at one moment.
 
-    phase: what it is at, in a word or few (``load``, ``judging``, ``done``). at_ns: when this was written, monotonic.
-    ok, fail, info, open: operations so far. rate_per_s: acks a second, since the last look. outage_s: how long
-    clients have been waiting for an ack; outage_worst_s: the longest outage so far, or the verdict's.
-    p50_ms, p99_ms: latency of the acks since the last look, None without one.
-    verdict: None until there is one.
+    Attributes:
+        phase: The run's current phase, such as ``load``, ``judging`` or ``done``.
+        at_ns: The monotonic time at which this status was written.
+        ok, fail, info, open: The number of operations so far, by outcome.
+        rate_per_s: Acknowledgements per second since the previous sample.
+        outage_s: How long clients have been waiting for an acknowledgement.
+        outage_worst_s: The longest outage so far, or the downtime from the verdict once that is known.
+        p50_ms, p99_ms: The latency of the acknowledgements since the previous sample, or None if there were
+            none.
+        verdict: None until the run has a verdict.
     """
 
     run: str
@@ -72,19 +81,21 @@ class Live:
 
     @property
     def is_running(self) -> bool:
-        """Whether the run has not ended, as far as can be seen: its tool may have been killed."""
+        """Whether the run has no verdict and its status is recent. A stale status suggests that it was killed."""
         return self.verdict is None and seconds_between(self.at_ns, now_ns()) < STALE_S
 
     @property
     def faults_active(self) -> tuple[LiveFault, ...]:
-        """The faults that still hold."""
         return tuple(fault for fault in self.faults if fault.healed_s is None and fault.end_s is None)
 
 
 def read_live(folder: Path) -> Live | None:
-    """Return what the newest run of a lab shows. folder: the lab's, or a run's own. None when there is nothing yet.
+    """Return the live status of a lab's newest run, or of a specific run.
 
-    Never raises for a file that is missing, of another version or half known; O(faults) time.
+    The result is None if the file is missing, has another version, or has unexpected fields.
+
+    Args:
+        folder: The directory of a lab or of a run.
     """
     place = folder / FILE
     with contextlib.suppress(OSError):

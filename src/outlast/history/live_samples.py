@@ -28,7 +28,7 @@ class SampleWriter:
         self._last = (0, "")
 
     def add(self, live: Live) -> None:
-        """Record a sample if one is due or the phase has changed. A full disk loses the sample, not the run."""
+        """Record a sample if one is due or the phase has changed. A write error only loses the sample."""
         at_ms = wall_ms()
         if at_ms - self._last[0] < SAMPLE_MS and live.phase == self._last[1]:
             return
@@ -46,9 +46,10 @@ class SampleWriter:
 
 
 def read_samples(folder: Path, lab: str, since_ms: int) -> list[tuple[int, Live]]:
-    """Return a run's samples from since_ms on, as (wall time in ms, sample); none if it ran on another lab.
+    """Return a run's samples since ``since_ms``, as (wall-clock time in ms, sample), or [] if it ran on another lab.
 
-    The last sample of the load has the run's faults. Lines that cannot be read are skipped.
+    The run's faults are attached to the last sample of the ``load`` phase. Lines that cannot be read are
+    skipped.
     """
     path = folder / SAMPLES_FILE
     try:

@@ -1,4 +1,4 @@
-"""The store of a matrix: one document. Its runs have stores of their own."""
+"""Stores a matrix as one document. Its runs are stored separately."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ VERSION: Final = 1
 
 
 def save_matrix(folder: Path, document: dict[str, JSON]) -> None:
-    """Write a matrix's document below folder, whole or not at all. Raises HistoryError."""
+    """Write a matrix's document into ``folder``, atomically. Raises HistoryError."""
     stored = {"format": FORMAT, "version": VERSION, "document": document}
     try:
         write_atomic(folder / FILE, json.dumps(stored, indent=1))
@@ -26,7 +26,7 @@ def save_matrix(folder: Path, document: dict[str, JSON]) -> None:
 
 
 def load_matrix(folder: Path) -> dict[str, JSON]:
-    """Return a stored matrix's document. Raises HistoryError for what is none."""
+    """Return a stored matrix's document. Raises HistoryError if the file is not a valid matrix."""
     path = folder / FILE
     stored = read_envelope(path, "matrix", VERSION)
     document = stored.get("document")

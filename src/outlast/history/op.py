@@ -1,9 +1,10 @@
-"""Client operations, columnar.
+"""Client operations, stored as columns.
 
-An op is one call of a client: an invocation and, mostly, a completion. ``Ops`` holds n of them as numpy
-columns, one row an op, ordered by invocation. Rows, not event pairs, because every checker wants the
-interval; the order of events is kept beside the times in ``invoke_pos`` and ``complete_pos``, since foreign
-histories order events without trustworthy times.
+An operation (op) is one call by a client: an invocation and, usually, a completion. ``Ops`` holds operations
+as numpy columns, with one row per operation, ordered by invocation. It uses rows and not pairs of events,
+because every checker needs each operation's interval. The order of events is stored separately from the
+times, in ``invoke_pos`` and ``complete_pos``, because histories from other tools have an order of events but
+no reliable times.
 """
 
 from __future__ import annotations
@@ -17,20 +18,20 @@ import numpy as np
 import numpy.typing as npt
 
 NEVER: Final = np.iinfo(np.int64).max
-"""complete_ns and complete_pos of an op that never completed: it stays open to the end of time."""
+"""The ``complete_ns`` and ``complete_pos`` of an operation that never completed. It stays open forever."""
 
 NOT_OURS: Final = -1
-"""Stands, in a final read, for a row that holds nothing which the workload writes. It is never shown."""
+"""Represents, in a final read, a row whose contents the workload did not write. It is never displayed."""
 
 NONE: Final = np.iinfo(np.int64).min
-"""key or value of an op that has none."""
+"""The ``key`` or ``value`` of an operation that has none."""
 
 UNSENT: Final = "not sent: every client is busy"
-"""The error of an op that was due while all clients waited for answers."""
+"""The error of an operation that was due while all clients were waiting for responses."""
 
 ABORTED: Final = "aborted on purpose"
 ABANDONED: Final = "abandoned on purpose"
-"""The errors of transactions that were served, and that their client chose not to commit."""
+"""The errors of transactions that the database served, but that their client chose not to commit."""
 NO_ROW: Final = "a row that it needs is not there"
 """The error of a transaction that its client rolled back, such as a transfer from an empty account."""
 
@@ -91,7 +92,7 @@ class Ops:
         return len(self.process)
 
     def until(self, position: int) -> Ops:
-        """Return the history as it was known at an event position: what ended later is open. O(n)."""
+        """Return the history as it was known at an event position. Operations that ended later are open. O(n)."""
         n = int(np.searchsorted(self.invoke_pos, position))
         columns = "process f key value invoke_ns complete_ns invoke_pos complete_pos outcome node timeline lsn error"
         begun: dict[str, Any] = {name: getattr(self, name)[:n].copy() for name in columns.split()}
@@ -101,7 +102,7 @@ class Ops:
         return replace(self, **begun, payload=None if self.payload is None else self.payload[:n])
 
     def f_is(self, name: str) -> Mask:
-        """Return the mask of ops whose function is name. O(n)."""
+        """Return the mask of operations with the given function. O(n)."""
         code = self.f_names.index(name) if name in self.f_names else -1
         return np.equal(self.f, code)
 
@@ -114,7 +115,7 @@ class Ops:
         return np.isin(self.error, [code for code, name in enumerate(self.error_names) if name in errors])
 
     def node_name(self, index: int) -> str | None:
-        """Return the name of the node that answered op number index, None when unknown."""
+        """Return the name of the node that answered the operation at this index, or None if it is unknown."""
         code = int(self.node[index])
         return None if code < 0 else self.node_names[code]
 
@@ -128,16 +129,17 @@ class Ops:
         return (self.process_names or {}).get(process, str(process))
 
     def error_text(self, index: int) -> str | None:
-        """Return the error of op number index, None when it had none."""
+        """Return the error of the operation at this index, or None if it had none."""
         code = int(self.error[index])
         return None if code < 0 else self.error_names[code]
 
 
 def event_positions(invoke_ns: I64, complete_ns: I64) -> tuple[I64, I64]:
-    """Return (invoke_pos, complete_pos) for ops with trustworthy times.
+    """Return ``invoke_pos`` and ``complete_pos`` for operations whose times are reliable. O(n log n).
 
-    Events are ordered by time; at equal times an invocation comes before a completion, so that ops that
-    touch are concurrent: the weaker claim. Completions at NEVER get NEVER. O(n log n).
+    Events are ordered by time. At equal times, an invocation comes before a completion, so operations that
+    only touch count as concurrent, which is the weaker assumption. A completion time of NEVER gets the
+    position NEVER.
     """
     by_invoke = np.argsort(invoke_ns, kind="stable")
     by_complete = np.argsort(complete_ns, kind="stable")

@@ -1,4 +1,4 @@
-"""What Outlast did for a cluster during a run, in the place of an operator or of an operator's scripts."""
+"""The actions that Outlast took during a run in place of a human operator or an operator's scripts."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class OperatorAction:
-    """One action.
+    """One operator action.
 
     Attributes:
-        at_ns: When it began, monotonic.
+        at_ns: The monotonic time at which it began.
         action: Its name, as in a drill's ``operator`` key.
-        node: The member that it was done for.
+        node: The member that it applied to.
         detail: What was done, as a clause.
     """
 

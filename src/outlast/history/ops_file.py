@@ -1,7 +1,8 @@
-"""One history's ops as one Arrow file: compressed, self-describing, readable from any language.
+"""Stores a history's operations as one Arrow file, which is compressed, self-describing and readable anywhere.
 
-A recording is made to survive a kill; this is made to be kept. Every column of ``Ops`` is a column here;
-function, node and error are dictionaries, what is unknown is null, and a completion that never came is null.
+A recording is designed to survive a kill, whereas this file is designed for long-term storage. It has one
+column for each column of ``Ops``. Function, node and error are dictionary-encoded. A missing key, value,
+node, error or completion is null.
 """
 
 from __future__ import annotations
@@ -35,9 +36,9 @@ _NAMED: Final = {"f": np.int16, "node": np.int16, "error": np.int32}
 
 
 def write_ops(path: Path, ops: Ops) -> None:
-    """Write ops to a file that is there whole or not at all. Raises HistoryError when that fails."""
+    """Write operations to a file atomically. Raises HistoryError if that fails."""
     named = {name: arrow.labels(getattr(ops, name), getattr(ops, f"{name}_names")) for name in _NAMED}
-    starts = range(0, max(1, len(ops)), _BATCH_OPS)  # an empty batch too: it holds the names
+    starts = range(0, max(1, len(ops)), _BATCH_OPS)  # at least one batch, because it holds the names
     batches = [arrow.record_batch(_columns(ops, named, slice(start, start + _BATCH_OPS))) for start in starts]
     try:
         with atomic_path(path) as new:

@@ -1,4 +1,7 @@
-"""Reads recordings: merges the workers' files into one ``Ops``, after a SIGKILL too and while they grow."""
+"""Reads recordings, and merges the workers' files into one ``Ops``.
+
+This also works while a recording is being written, and after its writer was killed.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ _OPEN: Final[Tag] = (int(Outcome.INFO), "", 0, "")
 
 @dataclass(frozen=True, slots=True)
 class LiveCounts:
-    """What one worker has recorded so far. last_ack_ns: 0 before the first ack."""
+    """The counts of what one worker has recorded so far. ``last_ack_ns`` is 0 before the first acknowledgement."""
 
     worker: str
     ok: int
@@ -46,7 +49,7 @@ class LiveCounts:
 
 @dataclass(frozen=True, slots=True)
 class _Names:
-    """The side table of a recording: function names and tags by code. Tag 0 is an op still open."""
+    """A recording's name table: function names and tags, indexed by code. Tag 0 means that an op is still open."""
 
     functions: list[str]
     tags: list[Tag]
@@ -54,7 +57,12 @@ class _Names:
 
 @dataclass(frozen=True, slots=True)
 class _Part:
-    """Some rows that count. generation: of the half they were copied from. payloads: one a row, or None."""
+    """The valid rows that were copied from one half of a tail.
+
+    Attributes:
+        generation: The generation of that half.
+        payloads: One payload per row, or None if no row has one.
+    """
 
     generation: int
     rows: Rows
@@ -71,18 +79,21 @@ class _Recording:
 
 
 def recordings(folder: Path) -> list[Path]:
-    """Return the folders of the recordings in folder, by name. Raises HistoryError when it is no folder."""
+    """Return the directories of the recordings in ``folder``, sorted by name. Raises HistoryError if it is missing."""
     if not folder.is_dir():
         raise HistoryError("the recording directory does not exist", file=str(folder))
     return sorted(path.parent for path in folder.glob(f"*/{NAMES_FILE}"))
 
 
 def read_ops(folder: Path) -> Ops:
-    """Return all ops recorded in folder, one recording a subfolder, ordered by invocation.
+    """Return the operations of all recordings in ``folder``, ordered by invocation.
 
-    Ops that were open at the end (or, of a live recording, now) are INFO and complete NEVER. What a killed
-    writer left half written never counted and is passed over. O(n log n); a million ops take about 0.2 s.
-    Raises HistoryError naming the file that cannot be read.
+    Each recording is a subdirectory. Operations that are still open get the outcome INFO and complete at
+    NEVER. A row that a killed writer left half written was never valid, and is skipped. The cost is O(n log
+    n), about 0.2 s for a million operations.
+
+    Raises:
+        HistoryError: A file cannot be read. The error names it.
     """
     recorded = [_read(path)[0] for path in recordings(folder)]
     if not recorded:
@@ -91,19 +102,23 @@ def read_ops(folder: Path) -> Ops:
 
 
 def read_new(path: Path, batches: int = 0) -> tuple[Ops, int]:
-    """Return one worker's ops without its first so many batches, as ``read_ops`` does, and how many batches there are.
+    """Return one worker's operations after skipping some batches, and the total number of batches.
 
-    So what grows is read on from where it was read to; what is in no batch yet comes again. path: of one recording.
-    Raises HistoryError.
+    To follow a growing recording, pass the returned count to the next call. Operations that are not yet in a
+    batch are then returned again. Otherwise, this behaves like ``read_ops``, and also raises HistoryError.
+
+    Args:
+        path: The directory of one recording.
+        batches: The number of batches to skip.
     """
     recorded, count = _read(path, batches)
     return _merge([recorded]), count
 
 
 def read_recent(paths: Iterable[Path], since_ns: int) -> Ops:
-    """Return the ops of these recordings that are open or completed after since_ns, as far as their tails go back.
+    """Return the operations in these recordings' tails that are open or that completed after ``since_ns``.
 
-    The cost does not grow with the length of the run. Raises HistoryError.
+    Only the tails are read, so the cost does not grow with the length of the run. Raises HistoryError.
     """
     nothing = {name: np.empty(0, np.int64) for name in COLUMNS}
     recorded = [_Recording(_Names([], [_OPEN]), nothing, None)]
@@ -122,18 +137,19 @@ def read_recent(paths: Iterable[Path], since_ns: int) -> Ops:
 
 
 def live_counts(folder: Path) -> tuple[LiveCounts, ...]:
-    """Return what each worker in folder has recorded so far, by name, also while they write.
+    """Return the current counts of each worker in ``folder``, sorted by name. The workers may still be writing.
 
-    Looks at the mapped tails only: well below a millisecond a worker, however long the run.
+    This reads only the memory-mapped tails, so it takes well under a millisecond per worker, however long the
+    run is.
     """
     tails = ((path, open_tail(path / TAIL_FILE)) for path in recordings(folder))
     return tuple(_count(path, tail) for path, tail in tails if tail is not None)
 
 
 def recent_latencies_ms(folder: Path, since_ns: int) -> npt.NDArray[np.float64]:
-    """Return the latencies of acks that completed after since_ns, of all workers, as far as their tails go back.
+    """Return the latencies of the acknowledgements in all workers' tails that completed after ``since_ns``.
 
-    A look at a recording that is being written: a row that is half replaced under it may be missing.
+    The tails are read without synchronisation, so a row that is being overwritten may be missing.
     """
     latencies = [np.empty(0, dtype=np.float64)]
     for path in recordings(folder):
@@ -174,7 +190,7 @@ def _count(path: Path, tail: Tail) -> LiveCounts:
 
 
 def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, int]]:
-    """Return copies of both halves, taken while neither was replaced, and the tail's generations at that time."""
+    """Return a consistent copy of both halves, and the tail's generations at the time of the copy."""
     for _ in range(_ATTEMPTS_MAX):
         generations = tail.generations()
         parts = _parts(tail, 0)
@@ -186,14 +202,14 @@ def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, 
 
 
 def _parts(tail: Tail, sealed: int) -> list[_Part]:
-    """Return copies of what counts in the halves newer than generation sealed, by the rules in ``tail``."""
+    """Copy the valid rows of the halves that are newer than generation ``sealed``. See ``tail.py`` for the rules."""
     older, newest = sorted(tail.halves, key=lambda half: int(half.state[0]))
     parts = [_part(older, with_open=False), _part(newest, with_open=True)]
     return [part for part in parts if part.generation > sealed]
 
 
 def _filled(half: Half) -> int:
-    """Return how many rows are in use, without touching the pages of most others."""
+    """Return how many rows are in use, without touching the memory pages of most unused rows."""
     count = 256
     while True:
         # Rows fill up in order, and invoke_ns is stored last.
@@ -216,14 +232,15 @@ def _text(payload: bytes | None) -> str | None:
 
 
 def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
-    """Return what a worker recorded, without its first so many batches, and how many batches there are."""
+    """Return a worker's recording without its first ``skipped`` batches, and the total number of batches."""
     tail = open_tail(path / TAIL_FILE)
-    if tail is None:  # stopped before it had recorded anything
+    if tail is None:  # the worker was stopped before it recorded anything
         nothing = {name: np.empty(0, np.int64) for name in COLUMNS}
         return _Recording(_names(path / NAMES_FILE), nothing, None), 0
     parts, generations = _steady_parts(path, tail)
     newest = max(generations[1:])
-    batches = _batches(path / OPS_FILE, newest - 1)  # a live writer may have sealed our copy meanwhile
+    # stop there: a live writer may since have sealed the half that was copied
+    batches = _batches(path / OPS_FILE, newest - 1)
     if len(batches) < newest - 2:
         raise HistoryError(
             f"the recording is truncated after {len(batches)} of {newest - 1} batches",
@@ -243,7 +260,7 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
 
 
 def _batches(path: Path, count: int) -> list[CArray]:
-    """Return the first count whole batches of a stream; one that was cut off is still in the tail."""
+    """Return up to ``count`` complete batches of a stream. The rows of a truncated batch are still in the tail."""
     batches: list[CArray] = []
     if not path.exists():
         return batches
@@ -267,7 +284,7 @@ def _payloads(views: list[dict[str, CArrayView]], parts: list[_Part]) -> list[st
 
 
 def _names(path: Path) -> _Names:
-    """Read a side table. Its last line may be cut off: then nothing uses it yet."""
+    """Read a name table. A truncated last line is ignored, because no row can refer to it yet."""
     names = _Names([], [_OPEN])
     text = path.read_text(encoding="utf-8", errors="replace")
     for number, line in enumerate(text.splitlines(keepends=True), start=1):
@@ -290,7 +307,7 @@ def _names(path: Path) -> _Names:
 
 
 def _merge(recorded: list[_Recording]) -> Ops:
-    """Put recordings together: codes renumbered to common tables, ops ordered by invocation."""
+    """Merge recordings: renumber their codes into common tables, and order the operations by invocation."""
     f_names = _distinct(name for part in recorded for name in part.names.functions)
     tags = [tag for part in recorded for tag in part.names.tags]
     node_names = _distinct(tag[1] for tag in tags)
@@ -335,7 +352,7 @@ def _distinct(names: Iterable[str]) -> tuple[str, ...]:
 
 
 def _codes(names: list[str], table: tuple[str, ...]) -> npt.NDArray[np.int16]:
-    """Return the place of each name in the table, −1 for the empty one."""
+    """Return the index of each name in ``table``, or -1 for the empty name."""
     place = {name: code for code, name in enumerate(table)}
     return np.array([place.get(name, -1) for name in names], dtype=np.int16)
 

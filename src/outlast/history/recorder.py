@@ -1,12 +1,13 @@
-"""Records the ops of one worker process, cheaply and so that SIGKILL loses none of them.
+"""Records the operations of one worker process, with low overhead and without losing any on SIGKILL.
 
-An op costs two ``pack_into`` calls into mapped memory (see ``tail``) and its share of writing a batch to an
-Arrow IPC stream, so memory stays bounded however long the run. What seldom changes (outcome, node,
-timeline, error) is one small number, a *tag*, whose meaning is on disk before it is used.
+An operation costs two ``pack_into`` calls into mapped memory (see ``tail.py``), plus its share of writing a
+batch to an Arrow IPC stream. Memory use therefore stays bounded however long the run is. The fields that
+rarely change (outcome, node, timeline and error) are stored together as one small number, a *tag*. A tag's
+definition is written to disk before the tag is used.
 
-    folder/names.jsonl   functions and tags
-    folder/tail.bin      the newest ops
-    folder/ops.arrow     all older ones, one batch a generation
+    folder/names.jsonl   The functions and tags.
+    folder/tail.bin      The newest operations.
+    folder/ops.arrow     All older operations, in one batch per generation.
 """
 
 from __future__ import annotations
@@ -57,10 +58,16 @@ _OPEN: Final = len(Outcome)
 
 
 class Recorder:
-    """The writer of one worker's recording; one op open at a time for each of its clients.
+    """Writes one worker's recording. Each client can have one open operation at a time.
 
-    folder: made here, must not exist. clients: how many; client i is process first_process + i in the
-    history. Reserves 4 MiB of disk at once. Raises HistoryError naming the folder.
+    Creating a recorder reserves about 4 MiB of disk space.
+
+    Args:
+        folder: The directory to create. It must not exist.
+        clients: The number of clients. Client i is process ``first_process + i`` in the history.
+
+    Raises:
+        HistoryError: The recording cannot be created. The error names the directory.
     """
 
     __slots__ = (
@@ -117,7 +124,7 @@ class Recorder:
         self._write_to(0, row=0)
 
     def function(self, name: str) -> int:
-        """Return the code of a function name, to be given to ``invoke``."""
+        """Return the code of a function name, for use with ``invoke``."""
         code = self._functions.get(name)
         if code is None:
             code = len(self._functions)
@@ -126,10 +133,13 @@ class Recorder:
         return code
 
     def tag(self, outcome: Outcome, node: str = "", timeline: int = 0, error: str = "") -> int:
-        """Return the code of one way to complete, to be given to ``complete``.
+        """Return the tag for a combination of completion fields, for use with ``complete``.
 
-        node, timeline: who answered; "" and 0 when unknown. error: cut after ERROR_CHARS_MAX characters; once
-        there are TAGS_MAX tags a new error is recorded as "other error", so that memory stays bounded.
+        Args:
+            node: The node that answered, or "" if it is unknown.
+            timeline: That node's timeline, or 0 if it is unknown.
+            error: The error text, which is truncated to ``ERROR_CHARS_MAX`` characters. Once there are
+                ``TAGS_MAX`` tags, a new error is recorded as "other error", so that memory use stays bounded.
         """
         known = (int(outcome), node, timeline, error[:ERROR_CHARS_MAX])
         code = self._tags.get(known)
@@ -151,13 +161,18 @@ class Recorder:
             ) from error
 
     def invoke(self, client: int, f: int, value: int, at_ns: int, key: int | None = None) -> None:
-        """Record that client (0 … clients − 1) is about to send an op. at_ns: monotonic, above 0."""
+        """Record that a client is about to send an operation.
+
+        Args:
+            client: The client's index, from 0 to ``clients - 1``.
+            at_ns: The monotonic time. It must be above 0.
+        """
         row = self._row
         try:
             if key is not None:
                 pack_key(self._table, row, key)
             pack_invocation(self._values, row, value, client, f, at_ns)
-        except struct.error:  # past the last row; this way the check costs nothing while there is room
+        except struct.error:  # the half is full; catching this avoids a bounds check on every call
             if row < len(self._table):
                 raise
             self._seal()
@@ -167,17 +182,18 @@ class Recorder:
         self._row = row + ROW_BYTES
 
     def complete(self, client: int, tag: int, lsn: int, at_ns: int) -> None:
-        """Record that the client's open op ended: tag says how; an lsn of 0 is unknown."""
+        """Record the completion of the client's open operation. An ``lsn`` of 0 means that it is unknown."""
         pack_completion(self._completions, self._open_rows[client], lsn, at_ns, tag)
 
     def answer(self, client: int, value: int) -> None:
-        """Give the client's open op the integer that it read, before it is completed."""
+        """Set the value of the client's open operation to the integer that it read. Call this before ``complete``."""
         pack_value(self._values, self._open_rows[client], value)
 
     def attach(self, client: int, payload: str) -> None:
-        """Give the client's open op a payload (JSON text), in place of any earlier one.
+        """Attach a JSON payload to the client's open operation, replacing any earlier one.
 
-        Raises HarnessError when the text is larger than a heap.
+        Raises:
+            HarnessError: The payload does not fit in the heap of one half.
         """
         text = payload.encode()
         if self._attach(client, text):
@@ -190,11 +206,11 @@ class Recorder:
         return self._tail.halves[self._half].attach(self._open_rows[client] // ROW_BYTES, text)
 
     def close(self) -> None:
-        """Seal everything that has completed and close the files. Ops still open stay so for ever."""
+        """Seal all completed operations and close the files. Operations that are still open stay open forever."""
         if not self._failed:
             self._seal()
             self._writer.close()
-        with suppress(OSError) if self._failed else nullcontext():  # it tries to write that batch again
+        with suppress(OSError) if self._failed else nullcontext():  # closing retries the failed write
             self._sink.close()
         os.close(self._names_fd)
 
@@ -213,9 +229,10 @@ class Recorder:
         self._row = row
 
     def _seal(self) -> None:
-        """Carry open ops over to the other half, go on there, and write the completed ones as a batch.
+        """Move the open operations to the other half, continue there, and write the completed ones as a batch.
 
-        The order matters: at each point in between, the rules in ``tail`` name every op once.
+        The order of these steps matters. Wherever the process is killed, the rules in ``tail.py`` must count
+        every operation exactly once.
         """
         full, fresh = self._tail.halves[self._half], self._tail.halves[1 - self._half]
         used = full.rows[: self._row // ROW_BYTES]
@@ -243,9 +260,9 @@ class Recorder:
         try:
             self._writer.write_array(na.c_array_from_buffers(SCHEMA, len(rows), [None], children=arrays))
             self._sink.flush()
-        except (OSError, RuntimeError) as error:  # nanoarrow's are RuntimeErrors, also for a full disk
-            # No batch may follow one that is missing, since its place is its generation; both halves stay
-            # whole.
+        except (OSError, RuntimeError) as error:  # nanoarrow raises RuntimeError, even for a full disk
+            # A batch's position in the stream is its generation, so no batch may follow a missing one. Both
+            # halves are left intact.
             self._failed = True
             raise HistoryError(
                 f"cannot write the recording: {error}", file=str(self.folder / OPS_FILE)

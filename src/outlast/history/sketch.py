@@ -1,13 +1,14 @@
-"""Writes small histories down as text: for tests, documentation and a question on a mailing list.
+"""Parses a compact text notation for small histories, for use in tests, documentation and discussions.
 
     0 invoke write 1
-    1 does read 1          # invoked and acknowledged with nothing between
+    1 does read 1          # invoked and acknowledged, with no event in between
     0 ok
-    2 maybe write 3        # invoked, and its end is unknown
+    2 maybe write 3        # invoked, with an unknown outcome
     3 fails write 4
 
-One event a line: process, what happens, function, value as JSON. ``ok``, ``fail`` and ``info`` complete what
-the process has open; a function and value may be given again, and for a read the value is what it saw.
+Each line has a process, an event type, a function, and a value as JSON. ``ok``, ``fail`` and ``info``
+complete the open operation of the process. They may repeat the function and the value. For a read, the value
+is its result.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ _WHOLE: Final = {"does": Outcome.OK, "fails": Outcome.FAIL, "maybe": Outcome.INF
 
 
 def sketch(text: str) -> Ops:
-    """Return the ops of a sketch. Raises HistoryError, naming the line, for one that makes no sense."""
+    """Return the operations of a sketch. Raises HistoryError, naming the line, if a line is invalid."""
     pairer = EventPairer()
     asked: dict[int, tuple[str, Any]] = {}
     for line, written in enumerate(text.splitlines(), 1):
@@ -49,7 +50,7 @@ def sketch(text: str) -> Ops:
 
 
 def _value(text: str | None) -> tuple[Any, Any]:
-    """Return (key, value) of ``x: 1`` or of ``1``."""
+    """Parse ``x: 1`` or ``1`` into (key, value). The key is None in the second form."""
     if text is None:
         return None, None
     name, colon, rest = text.partition(": ")

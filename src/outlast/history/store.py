@@ -1,15 +1,15 @@
-"""The store of one run: everything that is needed to judge and report it again, years later.
+"""Stores one run, with everything that is needed to check it and report it again years later.
 
-    run.json       the run document: what was asked for, what was done to the cluster, what was found
-    ops.arrow      every client op (written once the load is over; until then ``ops/`` holds the recordings)
-    restored.npz   the same of a server that was restored, where one was
-    final.npz      what each workload's table held at the end, int64 by workload
-    changes.jsonl  what the consumer of the workload cdc received, where there was one
-    connections.jsonl  the attempts of the connection probe, where there was one
-    output.log     what the user's program printed, where there was one
-    logs/          the end of each node's logs, for a person
+    run.json           The run document: what was requested, what was done to the cluster, and the findings.
+    ops.arrow          Every client operation. Until the run is stored, ``ops/`` holds the recordings.
+    final.npz          The int64 values in each workload's table at the end, by workload.
+    restored.npz       The same for a server that was restored from a backup, if there was one.
+    changes.jsonl      What the consumer of the cdc workload received, if there was one.
+    connections.jsonl  The attempts of the connection probe, if there was one.
+    output.log         The output of the user's program, if there was one.
+    logs/              The end of each node's logs, for the user to read.
 
-``run.json`` is written last and by rename, so a store that has one is whole.
+``run.json`` is written last, with an atomic rename, so a directory that has one is complete.
 """
 
 from __future__ import annotations
@@ -57,12 +57,17 @@ _RESTORED_FILE: Final = "restored.npz"
 
 @dataclass(frozen=True, slots=True)
 class RunDocument:
-    """What a run was and what it found, beside its history.
+    """A run's description and findings, which are stored together with its history.
 
-    replay: the command that repeats the run. started: wall time as ``clock.timestamp`` prints it. cluster,
-    drill: the spec documents as they were resolved. versions: of outlast and of the programs under test,
-    by name. plan: the timeline as it was decided from the seed. findings: one JSON object a check, as a
-    report writes it. notes: further figures of the runner that reports show.
+    Attributes:
+        replay: The command that repeats the run.
+        started: The wall-clock start time, in the format of ``clock.timestamp``.
+        cluster: The resolved cluster spec, as a document.
+        drill: The resolved drill, as a document.
+        versions: The versions of Outlast and of the programs under test, by name.
+        plan: The planned steps of the timeline.
+        findings: One JSON object per check, in the form that a report writes.
+        notes: Other measurements and details that reports show.
     """
 
     name: str
@@ -81,10 +86,12 @@ class RunDocument:
 
 
 def save_run(folder: Path, history: History, document: RunDocument) -> None:
-    """Write a run to its folder, made if need be; a run saved there before is replaced.
+    """Write a run to its directory, creating that if necessary and replacing any run that is stored there.
 
-    The ops go to one file and the recordings they came from (``ops/``) are removed once that is on disk.
-    Raises HistoryError naming what cannot be written.
+    The operations go into one file. The recordings in ``ops/`` are deleted after everything else is written.
+
+    Raises:
+        HistoryError: The run cannot be written.
     """
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -108,12 +115,12 @@ def save_run(folder: Path, history: History, document: RunDocument) -> None:
 
 
 def is_stored(folder: Path) -> bool:
-    """Whether a folder holds a whole store."""
+    """Return whether a directory holds a completely stored run."""
     return (folder / _RUN_FILE).is_file()
 
 
 def save_document(folder: Path, document: RunDocument) -> None:
-    """Replace the document of a stored run and leave its history as it is (a check that was run again)."""
+    """Replace the document of a stored run and keep its history, as is needed after the run is checked again."""
     run = _read_json(folder / _RUN_FILE)
     run["document"] = document_of(document)
     _write_json(folder / _RUN_FILE, run)
@@ -185,7 +192,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
 
 
 def _all_values(final: FinalRead) -> dict[str, I64]:
-    """Return the arrays of a final read by name; those of a stray node as ``node/workload``."""
+    """Return the arrays of a final read by name. Those of a node that differs are named ``node/workload``."""
     strays = {
         f"{node}/{name}": array for node, values in final.strays.items() for name, array in values.items()
     }

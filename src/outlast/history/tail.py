@@ -1,17 +1,21 @@
-"""The tail of a recording: the newest ops of one worker, in a file that is mapped into its memory.
+"""The tail of a recording: a memory-mapped file that holds one worker's newest operations.
 
-A store to mapped memory is in the page cache at once, so SIGKILL at any moment loses nothing that was
-stored; only the loss of the machine itself would. The file is a header page and two halves. A half is a
-generation number, a table of fixed-width rows (one an op, in order of invocation) and a heap of payloads. The
-writer fills one half; when it is full it carries the few open ops over to the other half and *seals* the
-full one: its completed ops become batch number ``generation`` of the Arrow stream beside it. So:
+A write to mapped memory is in the page cache at once, so SIGKILL never loses anything that was written. Only
+a crash of the machine itself would.
 
-    generation of a half ≤ batches in the stream    its ops are sealed, the half is to be ignored
-    otherwise                                       its completed ops count
-    the newest generation                           its open ops count too (older halves' were carried over)
+The file consists of a header page and two halves. Each half has a generation number, a table of fixed-width
+rows (one per operation, in order of invocation) and a heap of payloads. The writer fills one half. When that
+is full, the writer moves the few open operations to the other half and *seals* the full one: its completed
+operations become batch number ``generation`` of the Arrow stream next to the tail.
 
-which names every op exactly once, wherever the writer was stopped. A row's fields are stored in order and
-the last one makes it count: ``invoke_ns`` the invocation, ``tag`` the completion (0 is "still open").
+A reader applies these rules, which count every operation exactly once wherever the writer was stopped:
+
+- If a half's generation is at most the number of batches in the stream, the half is sealed and is ignored.
+- Otherwise, its completed operations count.
+- Open operations count only in the newest generation, because those of older halves were moved there.
+
+A row's fields are written in order, and the last one makes the event valid. That is ``invoke_ns`` for the
+invocation, and ``tag`` for the completion. A tag of 0 means that the operation is still open.
 """
 
 from __future__ import annotations
@@ -59,7 +63,7 @@ HALF_HEAP_BYTES: Final = 1 << 20
 
 _MAGIC: Final = b"HFTAIL01"
 _PAGE: Final = 4096
-_HEADER: Final = struct.Struct("<8sIIq")  # magic, rows and heap bytes of a half, first process
+_HEADER: Final = struct.Struct("<8sIIq")  # magic, rows per half, heap bytes per half, first process
 _TOTALS_AT: Final = 64
 _TOTALS_WORDS: Final = 8
 _HALF_HEADER_BYTES: Final = 64
@@ -73,21 +77,21 @@ Rows = npt.NDArray[Any]
 
 @dataclass(frozen=True, slots=True)
 class Half:
-    """One half of a tail, as views: state is (generation, bytes of heap used)."""
+    """Views of one half of a tail. ``state`` holds the generation and the number of heap bytes in use."""
 
     state: Words
     rows: Rows
     heap: Bytes
 
     def clear(self) -> None:
-        """Make the half empty; generation 0 while that lasts."""
+        """Empty the half. Its generation is set to 0 first, so that readers ignore it."""
         self.state[0] = 0
         self.rows.view(np.uint8)[:] = 0
         self.rows["key"] = NONE
         self.state[1] = 0
 
     def attach(self, row: int, text: bytes) -> bool:
-        """Append the payload of a row to the heap; False when there is no room."""
+        """Append a row's payload to the heap. Return False if there is no room."""
         used = int(self.state[1])
         end = used + _ENTRY.size + len(text)
         if end > len(self.heap):
@@ -98,7 +102,7 @@ class Half:
         return True
 
     def payloads(self) -> dict[int, bytes]:
-        """Return the payload of each row that has one; the last attached wins."""
+        """Return the payloads by row. If a row has several, the last one wins."""
         texts: dict[int, bytes] = {}
         at, used = 0, int(self.state[1])
         while at < used:
@@ -111,11 +115,14 @@ class Half:
 
 @dataclass(frozen=True, slots=True)
 class Tail:
-    """A tail as views on its bytes.
+    """Views of the bytes of a tail file.
 
-    first_process: of the history; client i of the rows is process first_process + i.
-    sealed: one word, the newest generation that totals counts. totals: two rows, used in turn so that the one
-    that ``sealed`` points at is whole at any moment: ops by Outcome, then the newest ack in ns.
+    Attributes:
+        first_process: Client i in the rows is process ``first_process + i`` in the history.
+        sealed: One word, which holds the newest generation that ``totals`` includes.
+        totals: Two rows that are written alternately, so that the one that ``sealed`` selects is always
+            complete. A row holds the number of operations for each ``Outcome``, and ends with the time of the
+            latest acknowledgement in ns.
     """
 
     first_process: int
@@ -128,7 +135,7 @@ class Tail:
         return int(self.sealed[0]), int(self.halves[0].state[0]), int(self.halves[1].state[0])
 
     def seal(self, generation: int, outcomes: npt.NDArray[np.int64], last_ack_ns: int) -> None:
-        """Add a sealed generation's number of ops by outcome, and its newest ack, to the totals."""
+        """Add a sealed generation's operation counts and its latest acknowledgement to the totals."""
         before, after = self.totals[(generation - 1) % 2], self.totals[generation % 2]
         after[: len(outcomes)] = before[: len(outcomes)] + outcomes
         after[-1] = max(int(before[-1]), last_ack_ns)
@@ -153,11 +160,15 @@ def _views(data: Bytes, rows: int, heap_bytes: int, first_process: int) -> Tail:
 
 
 def create_tail(path: Path, rows: int, heap_bytes: int, first_process: int) -> Tail:
-    """Create a tail file and map it for writing.
+    """Create a tail file and map it for writing. Raises OSError.
 
-    rows, heap_bytes: of each half, heap_bytes a multiple of 8. The disk space is reserved here, because a
-    store to a hole of a mapped file kills the process when the disk is full. It gets its name once its header is
-    whole, so that no reader ever sees a part of one. Raises OSError.
+    The disk space is allocated up front, because writing to a hole in a mapped file kills the process if the
+    disk is full. The file is renamed into place after its header is complete, so readers never see a partial
+    header.
+
+    Args:
+        rows: The number of rows in each half.
+        heap_bytes: The size of each half's heap. It must be a multiple of 8.
     """
     size = _PAGE + 2 * (_HALF_HEADER_BYTES + rows * ROW_BYTES + heap_bytes)
     new = path.with_name(f"{path.name}.new")
@@ -176,9 +187,12 @@ def create_tail(path: Path, rows: int, heap_bytes: int, first_process: int) -> T
 
 
 def open_tail(path: Path) -> Tail | None:
-    """Map a tail file for reading; None when its writer was stopped before it had made it.
+    """Map a tail file for reading. Return None if its writer was stopped before creating it.
 
-    The views change under the reader while the writer lives. Raises HistoryError when it is no tail.
+    The views keep changing while the writer is running.
+
+    Raises:
+        HistoryError: The file is not a valid tail.
     """
     size = path.stat().st_size if path.exists() else 0
     if size == 0:

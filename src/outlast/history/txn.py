@@ -1,8 +1,9 @@
-"""Transactions, columnar: what the transaction checkers read.
+"""Transactions in columnar form, which is the input of the transaction checkers.
 
-A transaction is a list of micro-operations: ``["append", k, v]``, ``["w", k, v]`` or ``["r", k, result]``,
-where the result is a list (list-append) or one value (rw-register). A run carries them as JSON, one text an
-op; ``transactions`` turns them into flat arrays, so that a million of them can be judged in seconds.
+A transaction is a list of micro-operations: ``["append", k, v]``, ``["w", k, v]`` or ``["r", k, result]``.
+The result is a list for list-append, or a single value for rw-register. A history stores each transaction as
+one JSON text. ``transactions`` converts those to flat arrays, so that a million transactions can be checked
+in seconds.
 """
 
 from __future__ import annotations
@@ -26,12 +27,12 @@ _CHUNK_CHARACTERS: Final = 1 << 17
 _READS: Final = frozenset({"r", "read", ":r", ":read"})
 _WRITES: Final = frozenset({"append", "w", "write", ":append", ":w", ":write"})
 _NO_PLAIN_INTEGERS: Final = ("true", "false", str(NONE))
-"""What may stand for values that a column of integers would take for others."""
+"""JSON tokens that an integer column would confuse with other values. If one occurs, all values get codes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Owned:
-    """A key of one of several independent objects."""
+    """A key that belongs to one of several independent objects."""
 
     owner: str
     key: Hashable
@@ -42,14 +43,25 @@ class Owned:
 
 @dataclass(frozen=True, slots=True)
 class Txns:
-    """n transactions with m micro-operations, in order of invocation.
+    """The columns of n transactions with m micro-operations in total, in order of invocation.
 
-    op (n): number of the op in the history. process, invoke_pos, complete_pos, outcome (n): as in Ops.
-    mop_start (n + 1): where each transaction's micro-operations begin. is_write (m). key (m): codes 0, 1, ….
-    value (m): what was written, or what a register read gave; NONE for nil. known (m): whether its transaction was
-    acknowledged: what others read is not known. list_start (m + 1): where each list read begins in elements (empty
-    for writes). elements: as narrow as their values allow, since they are most of a history.
-    key_labels, value_labels: what codes stand for; None where they stand for themselves.
+    The length of each column is given in parentheses.
+
+    Attributes:
+        op: (n) The index of the operation in the history.
+        process, invoke_pos, complete_pos, outcome: (n) The same as in ``Ops``.
+        mop_start: (n + 1) The index of each transaction's first micro-operation.
+        is_write: (m) Whether the micro-operation is a write or an append.
+        key: (m) The key's code. Codes count from 0.
+        value: (m) The value that was written, or the result of a register read. NONE represents nil.
+        known: (m) Whether the value is known. This is false only for a read in a transaction that was not
+            acknowledged.
+        list_start: (m + 1) The index in ``elements`` at which the result of each list read begins. The range
+            is empty for a write.
+        elements: The results of all list reads. They use the smallest integer type that fits, because they
+            make up most of a history.
+        key_labels, value_labels: The keys and values that the codes represent, or None if the numbers
+            represent themselves.
     """
 
     op: I64
@@ -72,38 +84,43 @@ class Txns:
 
     @property
     def key_count(self) -> int:
-        """How many keys there are: codes are below it."""
+        """The number of keys. All key codes are below it."""
         if self.key_labels is not None:
             return len(self.key_labels)
         return int(self.key.max()) + 1 if len(self.key) else 0
 
     def txn_of_mop(self) -> I64:
-        """Return the transaction of each micro-operation, (m). O(m)."""
+        """Return the index of each micro-operation's transaction. O(m)."""
         return np.repeat(np.arange(len(self), dtype=np.int64), np.diff(self.mop_start))
 
     def key_name(self, key: int) -> str:
-        """Return how a key is written."""
+        """Return a key's display name."""
         return written(key if self.key_labels is None else self.key_labels[key])
 
     def value_name(self, value: int) -> str:
-        """Return how a value is written."""
+        """Return a value's display name."""
         if value == NONE:
             return "nil"
         return written(value if self.value_labels is None else self.value_labels[value])
 
     def list_of(self, mop: int) -> I64:
-        """Return what a list read gave."""
+        """Return the result of a list read."""
         return self.elements[self.list_start[mop] : self.list_start[mop + 1]].astype(np.int64, copy=False)
 
 
 def transactions(ops: Ops, *, lists: bool, initial: Hashable = None) -> Txns:
-    """Return the transactions of a history.
+    """Convert a history's operations to transactions.
 
-    lists: whether reads give lists (list-append) or one value (rw-register). initial: what registers hold,
-    frozen, before they are written; it reads as nil. Ops with a key of their own are transactions of an object
-    that this key names: its keys are not those of other objects. Ops without payload are
-    transactions without micro-operations. Raises HistoryError, naming the op, for a payload that is no
-    transaction. About 1 µs a micro-operation and 30 ns an element.
+    An operation that has a key of its own is a transaction on the independent object that this key names. Its
+    keys are distinct from those of other objects. An operation without a payload is an empty transaction. The
+    cost is about 1 µs per micro-operation and 30 ns per list element.
+
+    Args:
+        lists: Whether reads return lists (list-append) or single values (rw-register).
+        initial: The value of a register before its first write, in frozen form. It is converted to nil.
+
+    Raises:
+        HistoryError: A payload is not a transaction. The error names the operation.
     """
     with pause_gc():
         return _flatten(ops, _Flat(lists, initial))
@@ -133,7 +150,7 @@ def _flatten(ops: Ops, flat: _Flat) -> Txns:
 
 
 def _chunks(texts: Sequence[str | None]) -> Iterator[tuple[int, int]]:
-    """Yield (first, end) of texts that are decoded together: some number, and no more than some characters."""
+    """Yield the (begin, end) ranges of texts to decode together, limited in both count and total length."""
     begin, size = 0, 0
     for place, text in enumerate(texts):
         size += len(text or "")
@@ -153,7 +170,7 @@ def _one(text: str | None, number: int) -> Any:
 
 
 class _Flat:
-    """Grows the columns, chunk by chunk. Keys and values that are no integers are coded on the way."""
+    """Builds the columns chunk by chunk, and assigns codes to keys and to values that are not integers."""
 
     def __init__(self, lists: bool, initial: Hashable) -> None:
         self.lists = lists
@@ -169,14 +186,18 @@ class _Flat:
         self.value_codes: dict[Hashable, int] | None = None
 
     def add(self, decoded: list[Any], outcomes: list[int], owners: list[str | None], begin: int) -> None:
-        """Append the micro-operations of some transactions. owners: the object of each, None without one."""
+        """Append the micro-operations of a chunk of transactions.
+
+        Args:
+            owners: The object that each transaction belongs to, or None.
+        """
         acked = int(Outcome.OK)
         codes, lists = self.key_codes, self.lists
         for offset, mops in enumerate(decoded):
             try:
                 self.lengths.append(len(mops))
                 for mop in mops:
-                    # A read that was not answered may be written without a result: ["r", k].
+                    # A read that got no response may be written without a result: ["r", k].
                     f, key, value = (*mop, None) if len(mop) == 2 and mop[0] in _READS else mop
                     if f in _WRITES:
                         self.is_write.append(1)
@@ -185,7 +206,7 @@ class _Flat:
                         self.list_lengths.append(0)
                     elif f in _READS:
                         self.is_write.append(0)
-                        # What was not acknowledged may not have happened: then its reads say nothing.
+                        # An unacknowledged transaction may not have happened, so its reads are ignored.
                         told = outcomes[offset] == acked
                         self.known.append(told)
                         value = value if told else None
@@ -235,7 +256,7 @@ class _Flat:
         return codes.setdefault(freeze(value), len(codes))
 
     def code_values(self) -> dict[Hashable, int]:
-        """Return the codes of values: from the first call on all are coded, those before it too."""
+        """Return the table of value codes. The first call switches to codes, and converts the earlier values."""
         if self.value_codes is None:
             codes: dict[Hashable, int] = {}
             self.value_codes = codes

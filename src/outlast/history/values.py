@@ -1,6 +1,6 @@
-"""Values of foreign histories as keys of dicts and sets, told apart as the languages they come from tell them apart.
+"""Hashable forms of the values in other tools' histories, with the equality rules of their source languages.
 
-Python takes ``True``, ``1`` and ``1.0`` for one key; in a history they are three values.
+Python treats ``True``, ``1`` and ``1.0`` as the same key, but in a history they are three different values.
 """
 
 from __future__ import annotations
@@ -12,14 +12,17 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 SET_KEY: Final = "'#{}"
-"""The only key of a map that stands for a set, where a list would be taken for a vector. No symbol is written so."""
+"""The only key of a map that represents a set, where a list would be mistaken for a vector.
+
+No EDN symbol has this spelling.
+"""
 _WORD: Final = re.compile(r"""(?:[:']|[^\W\d])[^\s,()\[\]{}"]*""")
 _CONSTANTS: Final = frozenset({"nil", "true", "false", "nan", "inf", "unknown"})
 
 
 @dataclass(frozen=True, slots=True)
 class Atom:
-    """A boolean or a float, by how it is written: equal to nothing but itself."""
+    """A boolean or a float, stored as text so that it never equals an integer."""
 
     text: str
 
@@ -34,10 +37,10 @@ class Entries(frozenset[tuple[Any, Hashable]]):
 
 
 def freeze(value: Any) -> Hashable:
-    """Return a decoded JSON value as something hashable.
+    """Convert a decoded JSON value to a hashable one. O(size).
 
-    Integers, strings and None are themselves, lists become tuples, maps ``Entries``, booleans and floats
-    ``Atom``. O(size).
+    Integers, strings and None are unchanged. Lists become tuples, maps become ``Entries``, and booleans and
+    floats become ``Atom``.
     """
     kind = type(value)
     if kind is int or kind is str:
@@ -54,9 +57,10 @@ def freeze(value: Any) -> Hashable:
 
 
 def written(value: Any) -> str:
-    """Return a value, decoded or frozen, as messages write it: in EDN's notation, and never two values alike.
+    """Format a decoded or frozen value for a message, in EDN notation. O(size).
 
-    A string is in quotes unless it is a plain word, so that ``4`` and ``"4"`` differ. O(size).
+    Different values never look the same. A string is quoted unless it is a plain word, so ``4`` and ``"4"``
+    differ.
     """
     if value is None:
         return "nil"
@@ -76,14 +80,14 @@ def written(value: Any) -> str:
 
 
 def _written_set(members: Any) -> str:
-    """Return the members of a set as messages write them, integers first and in order."""
+    """Format the members of a set for a message, with the integers first and in numeric order."""
     numbers = sorted(member for member in members if type(member) is int)
     others = sorted(written(member) for member in members if type(member) is not int)
     return "#{" + " ".join([*map(str, numbers), *others]) + "}"
 
 
 def map_key(text: str) -> Hashable:
-    """Return the frozen key of a decoded map. JSON's keys are text, so all others were written as JSON."""
+    """Return the frozen form of a decoded map's key. JSON keys are strings, so other keys were encoded as JSON."""
     try:
         return freeze(json.loads(text))
     except ValueError:

@@ -1,4 +1,4 @@
-"""Counts, durations and lists, written for people."""
+"""Formats counts, durations and lists for messages."""
 
 from __future__ import annotations
 
