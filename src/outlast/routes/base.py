@@ -16,7 +16,7 @@ class Route(Protocol):
 
     @property
     def kind(self) -> str:
-        """Its name: what ``--route`` takes."""
+        """The route's name, which is the value that ``--route`` accepts."""
         ...
 
     @property
@@ -39,12 +39,12 @@ class DelaysClients(Protocol):
     """A route that may take a while to follow a new primary."""
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return what its settings add to an outage, or None if the managers' own margin covers that."""
+        """Return how much the route's settings add to an outage, or None if the manager's own margin covers that."""
         ...
 
 
 def services_of(spec: ClusterSpec, kind: str) -> tuple[ServiceSpec, ...]:
-    """Return a spec's services of a kind."""
+    """Return the services of the given kind in a spec."""
     return tuple(service for service in spec.services if service.kind == kind)
 
 

@@ -1,4 +1,7 @@
-"""The program of the service ``dns``. argv: the address to listen on, then NAME=ADDRESS for each member."""
+"""The program that the ``dns`` service runs.
+
+Its arguments are the address to listen on, followed by NAME=ADDRESS for each member.
+"""
 
 from __future__ import annotations
 

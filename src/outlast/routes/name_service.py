@@ -1,4 +1,4 @@
-"""The service ``dns``: a name server for the members' names, on a host of its own so that any fault can hit it."""
+"""The ``dns`` service, which resolves the members' names. It has its own host, so that any fault can target it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _LISTENING: Final = ":0035 "
 
 
 class DnsService(Service):
-    """See outlast.systems.service.Service. It serves UDP alone, so nothing is published."""
+    """The name server as an ``outlast.systems.service.Service``. It serves only UDP, so no port is published."""
 
     kind = DNS
     role = Role.DNS
@@ -29,7 +29,7 @@ class DnsService(Service):
     logs: Mapping[str, str] = {DNS: LOG}
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why no member would ask it, None when they do."""
+        """Return why no member would use the name server, or None if the members do use it."""
         return (
             "cluster members connect by IP address; use --set hostnames=dns"
             if spec.hostnames == "off"
@@ -37,7 +37,7 @@ class DnsService(Service):
         )
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start it unless it runs, and wait until it listens. Raises ClusterError."""
+        """Start the name server unless it is running, and wait until it listens. Raises ClusterError."""
         host = cluster.lab.hosts[service.name]
         if any(process.name == DNS and process.state != "Z" for process in await host.processes()):
             return

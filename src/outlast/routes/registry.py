@@ -31,11 +31,14 @@ ROUTES: Final[Registry[Route]] = _Routes("routes", Route, named_by="kind")
 """The routes that plugins offer, by kind."""
 
 DEFAULT_ROUTE: Final = "libpq"
-"""The default of ``--route``: clients find the primary by themselves, with no service between."""
+"""The default of ``--route``. Clients find the primary themselves, without a proxy."""
 
 
 def refused(spec: ClusterSpec) -> str | None:
-    """Return which setting a service refuses, or None. A route's services are asked too: a drill may add them."""
+    """Return why a route or a service rejects the cluster's settings, or None.
+
+    The services of every route are checked, even if the cluster lacks them, because a drill may add them.
+    """
     if (own := spec.client_route) and own not in spec.traits.routes and not _has_services(spec, own):
         return f"client_route: the cluster lacks the services for the route {own}; add them, or set client_route=null"
     kinds = [kind for route in ROUTES.values() for kind in route.services]
@@ -60,9 +63,10 @@ def own_route(cluster: Cluster) -> str:
 
 
 def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
-    """Return the cluster with the services that a route leads through, those it lacks added.
+    """Return the spec with any missing services of a route added.
 
-    Raises UnavailableError when one of them cannot be run here.
+    Raises:
+        UnavailableError: One of the route's services cannot run here.
     """
     if kind is None or kind not in ROUTES:
         return spec
@@ -81,7 +85,7 @@ def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
 
 
 def routes(cluster: Cluster) -> tuple[RouteView, ...]:
-    """Return all ways that lead to a role of a cluster now, a system's own last."""
+    """Return all routes that a cluster currently has. The system's own routes come last."""
     views: list[RouteView] = []
     if isinstance(cluster, HasServers) and not isinstance(cluster, ConfinesLoad):
         for route in ROUTES.values():
@@ -111,8 +115,10 @@ def route(cluster: Cluster, kind: str, role: Role) -> RouteView:
 
 
 def check_route(cluster: Cluster, kind: str) -> None:
-    """Raise UnavailableError when clients cannot take a route to this cluster. Where there are no PostgreSQL servers
-    they take the system's own, and libpq, the default, means that.
+    """Raise UnavailableError if clients cannot use this kind of route on this cluster.
+
+    On a cluster without PostgreSQL servers, the default ``libpq`` is accepted and means the system's own
+    route.
     """
     if isinstance(cluster, HasServers) or kind != DEFAULT_ROUTE:
         for role in (Role.PRIMARY, Role.STANDBY):
@@ -120,7 +126,7 @@ def check_route(cluster: Cluster, kind: str) -> None:
 
 
 def outage_model(cluster: Cluster, kind: str) -> OutageModel:
-    """Return the outage that the settings of the manager and of the clients' route allow together."""
+    """Return the downtime that the manager's settings and the route's settings allow together."""
     model = cluster.model
     taken: object = ROUTES.get(kind)
     delay = taken.delay(cluster.spec) if isinstance(taken, DelaysClients) else None
@@ -130,7 +136,7 @@ def outage_model(cluster: Cluster, kind: str) -> OutageModel:
 
 
 def carries_prepared(kind: str) -> bool:
-    """Return whether statements that a client has prepared stay there on a route of this kind."""
+    """Return whether a client's prepared statements keep working on this kind of route."""
     return ROUTES[kind].prepared if kind in ROUTES else True
 
 

@@ -16,7 +16,7 @@ class _Workloads(Registry[Workload]):
 
     def _defect(self, name: str, part: Any) -> str | None:
         is_workload = isinstance(part, Workload)
-        if not is_workload and not hasattr(part, "statement"):  # one for release 0.3 has no base class
+        if not is_workload and not hasattr(part, "statement"):  # a 0.3 workload has no base class
             return "is not a Workload"
         missing = (
             missing_members(part, Workload)

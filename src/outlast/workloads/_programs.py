@@ -19,11 +19,11 @@ class ProgramNotStartedError(AbortedError):
 
 
 class ProgramRun(Protocol):
-    """Accompanies one program through a run. Its methods are called in this order."""
+    """Manages one user's program during a run. Its methods are called in the order in which they are listed."""
 
     @property
     def env(self) -> Mapping[str, str]:
-        """The variables for its worker."""
+        """The environment variables for its worker."""
 
     async def start(self) -> None:
         """Prepare for the worker's start. Raises ProgramNotStartedError and ConfigError."""
@@ -31,20 +31,22 @@ class ProgramRun(Protocol):
     async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Return when the timeline may begin. Raises ProgramNotStartedError.
 
-        first_fault_s: its time in the timeline; infinite if that is not known, and None without faults.
+        Args:
+            first_fault_s: The time of the first fault in the timeline. It is infinite if that is not known,
+                and None if there are no faults.
         """
 
     def last_ack_ns(self) -> int:
         """Return when the program last did successful work."""
 
     async def stop(self) -> None:
-        """Called after the worker has stopped, also if ``start`` failed."""
+        """Called after the worker has stopped, even if ``start`` failed."""
 
     async def completed(self, history: History) -> History:
-        """Return the history with what is known about the program only after the final read."""
+        """Return the history, extended with what is known about the program only after the final read."""
 
     def close(self) -> None:
-        """Release what it holds, however the run ended."""
+        """Release its resources, however the run ended."""
 
 
 @runtime_checkable
@@ -54,10 +56,10 @@ class RunsProgram(Protocol):
     def _program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
     ) -> ProgramRun:
-        """Return what accompanies the worker. specs: all workloads of the drill."""
+        """Return the object that manages the program. ``specs`` lists all workloads of the drill."""
 
     def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
-        """Raise ConfigError if the program cannot run on this machine, or beside the other workloads."""
+        """Raise ConfigError if the program cannot run on this machine, or together with the other workloads."""
 
     def _program_paths(self, spec: WorkloadSpec) -> list[str]:
         """Return the paths that the program may need to see."""

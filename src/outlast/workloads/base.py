@@ -1,6 +1,7 @@
 """The interface of a workload, and the operations that it generates.
 
-Worker processes import this module, so it imports little: what only the runner needs is imported for types alone.
+Worker processes import this module, so it keeps its imports small. Modules that only the runner needs are
+imported for type checking only.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from outlast.workloads.config import WorkerConfig
 
 PROCESS_SHIFT: Final = 40
-"""A unique number is ``process << PROCESS_SHIFT | n``: 2^23 processes of 2^40 ops each, all above 0."""
+"""A unique number is ``process << PROCESS_SHIFT | n``. This allows 2^23 processes with 2^40 operations each."""
 
 _SMALL_SHIFT: Final = 16
 
@@ -38,23 +39,23 @@ def unique_number(process: int, n: int) -> int:
 
 
 def small_number(process: int, n: int) -> int:
-    """Return the n-th number of a process (below 65,536), unique in a run and short to read."""
+    """Like ``unique_number``, but the result is short enough to read. ``process`` must be below 65,536."""
     return n << _SMALL_SHIFT | process
 
 
 Answers = Sequence[bytes | None]
-"""What each step of an op read, as text. None if it read nothing."""
+"""The result of each step of an operation, as text, or None for a step that read nothing."""
 
 
 class Txn(NamedTuple):
-    """An op with a function of its own, such as a transaction or a read.
+    """An operation that has its own function, such as a transaction or a read.
 
     Args:
         f: Its function in the history.
         steps: What the client sends, in a form that the workload and its client agree on.
         payload: Its value at invocation, as JSON.
-        told: Turns what the steps read into the result. An integer becomes the op's value, a string its JSON
-            payload, and None leaves both as they are.
+        told: Converts the steps' results to the operation's result. An integer becomes the operation's value,
+            a string becomes its JSON payload, and None leaves both unchanged.
     """
 
     f: str
@@ -85,14 +86,14 @@ Call = Invocation
 
 def numbered_invocations(process: int) -> Iterator[Invocation]:
     """Yield operations forever, each with the process's next unique number as its value and only parameter."""
-    new = tuple.__new__  # Invocation() would add a call of a Python function to every op
+    new = tuple.__new__  # this avoids the Python-level call that Invocation() makes for every op
     for number in count(unique_number(process, 0)):
         yield new(Invocation, (number, [number.to_bytes(8, "big")], None, None))
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """What a workload's generator is told about the run.
+    """The settings of the run that a workload's generator receives.
 
     Args:
         reads_only: Whether this client only reads, as clients of standbys do.
@@ -110,7 +111,7 @@ class Options:
 
 
 class LoadContext(NamedTuple):
-    """Where a load runs: the cluster, the clients' host, the kind of route that they take, and the run's directory."""
+    """Where a workload runs: the cluster, the clients' host, the kind of route they use, and the run's directory."""
 
     cluster: Cluster
     host: Host
@@ -119,15 +120,15 @@ class LoadContext(NamedTuple):
 
 
 class FinishedLoad(NamedTuple):
-    """What a final read needs to know about a load that has stopped.
+    """What the final read needs to know after the workloads have stopped.
 
     Args:
         cluster: The cluster, after its faults were healed.
         workloads: The workloads to read back.
-        configs: The first worker's configuration of each of them.
+        configs: The configuration of each workload's first worker.
         folder: The run's directory.
         recovered: Whether the cluster became healthy again.
-        excused: Nodes with a fault that is never healed.
+        excused: The nodes that need not be back, because they are never healed or restarted.
     """
 
     cluster: Cluster
@@ -139,7 +140,10 @@ class FinishedLoad(NamedTuple):
 
 
 class Worker(Protocol):
-    """Runs the clients of one configuration in a worker process. ``needs_gc = False`` turns off garbage collection."""
+    """Runs the clients of one configuration in a worker process.
+
+    An implementation can set ``needs_gc = False`` to turn off garbage collection in that process.
+    """
 
     def run(self) -> None:
         """Send and record ops until the configured end, or until ``stop``."""
@@ -151,11 +155,11 @@ class Worker(Protocol):
 
 
 class Companion(NamedTuple):
-    """A program that runs beside a workload's workers.
+    """A program that runs alongside a workload's workers.
 
     Args:
         start: Called before the workers start. It returns once the program is ready.
-        stop: Called after the workers have stopped, also if ``start`` failed.
+        stop: Called after the workers have stopped, even if ``start`` failed.
     """
 
     start: Callable[[], Awaitable[None]]
@@ -163,18 +167,19 @@ class Companion(NamedTuple):
 
 
 class Workload:
-    """A kind of load: its set-up, its operations, its clients, its final read and its checks.
+    """A kind of workload: its setup, its operations, its clients, its final read and its checks.
 
-    A workload is stateless, because each worker process finds it again by name. Most workloads extend
-    ``RoutedWorkload`` or the PostgreSQL plugin's ``SqlWorkload``, which supply the workers and the final read.
+    A workload is stateless, because each worker process looks it up again by name. Most workloads extend
+    ``RoutedWorkload`` or the PostgreSQL plugin's ``SqlWorkload``, which supply the workers and the final
+    read.
     """
 
     name: ClassVar[str]
     """Its name in drills and histories, and the function of ops that have no ``Txn``."""
     checkers: ClassVar[tuple[str, ...]]
-    """The names of the checks that judge it."""
+    """The names of the checks that apply to it."""
     parameters: ClassVar[tuple[Parameter, ...]] = ()
-    """What a drill may set."""
+    """The parameters that a drill may set."""
     params: ClassVar[Mapping[str, Any]] = {}
     """The defaults of its parameters. Derived from ``parameters``."""
     names_timelines: ClassVar[bool] = False
@@ -182,10 +187,16 @@ class Workload:
     first_ack_timeout_s: ClassVar[float] = 20.0
     """How long its workers may take to get a first acknowledgement."""
     is_kit: ClassVar[bool] = False
-    """Whether its workers are programs that are under test themselves. They are prepared before other workloads start,
-    one process records them all, and they need not write again after a fault."""
+    """Whether its workers are programs that are themselves under test.
+
+    Such a workload is prepared before the other workloads start, a single process records all of its workers,
+    and they do not have to resume writing after a fault.
+    """
     _worker_imports: ClassVar[tuple[str, ...]] = ()
-    """Slow modules that its workers need. If it lists any, several workers are forked from one process."""
+    """Modules that its workers need and that are slow to import.
+
+    If any are listed, multiple workers are forked from one process that has already imported them.
+    """
     _uses_libpq: ClassVar[bool] = False
     """Whether all its clients are known to log in with libpq."""
     worker_module: ClassVar[str] = "outlast.workloads.worker"
@@ -206,10 +217,10 @@ class Workload:
             cls.parameters = untyped(cls.params)
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield the ops of one client forever. Every choice comes from rng or from the time."""
+        """Yield one client's operations forever. Every choice must come from ``rng`` or from the clock."""
         raise NotImplementedError
 
-    # Refusing what cannot be honoured, before anything starts.
+    # Validation, before anything starts.
 
     def resolve(self, given: Mapping[str, object]) -> dict[str, Any]:
         """Return the values of its parameters, with defaults filled in. Raises ConfigError."""
@@ -220,7 +231,7 @@ class Workload:
         return self.is_kit
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Raise ConfigError for a common setting that its clients would not honour. By default, any timeout."""
+        """Raise ConfigError for a common setting that its clients would ignore. By default, timeouts are rejected."""
         for name in spec.timeouts:
             raise ConfigError(
                 "cannot be set: this workload does not use libpq, and its protocol's timeouts are fixed",
@@ -241,11 +252,19 @@ class Workload:
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return a configuration for each worker. base: the name, clients, rate, seed and parameters, without a DSN."""
+        """Return a configuration for each worker.
+
+        Args:
+            base: A configuration with the name, clients, rate, seed and parameters filled in, but no DSN.
+        """
         raise NotImplementedError
 
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion | None:
-        """Return the program that runs beside its workers, if there is one. first: the first worker's configuration."""
+        """Return the program that runs alongside its workers, if there is one.
+
+        Args:
+            first: The first worker's configuration.
+        """
         return None
 
     def worker(self, config: WorkerConfig) -> Worker:
@@ -286,7 +305,7 @@ class OwnProgram(Protocol):
 
     @property
     def restarts(self) -> bool:
-        """Whether the program is started again if it ends before the load does."""
+        """Whether the program is restarted if it exits before the workload ends."""
         ...
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
@@ -299,9 +318,10 @@ class OwnProgram(Protocol):
 
 
 def as_workload(part: Any) -> Workload:
-    """Return a workload as it is, or adapted if it was written for release 0.3.
+    """Return a workload unchanged, or wrap it in an adapter if it was written for release 0.3.
 
-    That interface assumed SQL. It moved to a plugin together with its adapter, and ``moved.txt`` says where.
+    The interface of that release assumed SQL, so it and its adapter are in a plugin. ``moved.txt`` gives
+    their location.
     """
     if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
         part = moved_names(__name__)("adapted_workload")(part)
@@ -320,7 +340,7 @@ class _ProbesConnections(Protocol):
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
-        """Prepare the probe, and return the first of the workers that write through the route, set to run it."""
+        """Prepare the probe, and return the first of ``writers`` with the probe enabled in its configuration."""
         ...
 
 

@@ -14,51 +14,59 @@ from outlast.history._server_names import STARTED_AT
 from outlast.units import NS_PER_S
 
 CLIENT_HOST: Final = "client-1"
-"""The host of a lab on which workers run."""
+"""The lab host on which the workers run."""
 
 WORKER_ENV: Final = {"OPENBLAS_NUM_THREADS": "1"}
-"""Added to a worker's environment. Importing numpy otherwise starts a thread for each core, which spins for a while."""
+"""Variables that are added to a worker's environment.
+
+Without them, importing numpy starts one thread per core, and these threads spin for a while.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class WorkerConfig:
-    """What one worker process does.
+    """The configuration of one worker process.
 
     Args:
-        name: The worker's name, and that of its recording's directory in ops_folder.
-        dsn: Where to connect. For libpq it is a connection string without a password: with several hosts and
-            ``target_session_attrs=read-write`` the clients follow the primary. Other protocols usually take
-            ``host:port,host:port``.
-        clients: How many there are, each with one op open at a time. Client i is process first_process + i of the
-            history, and process first_process + clients stands for ops that no client was free to send.
-        workload: Its name in ``WORKLOADS``.
-        seed: For every random choice.
-        rate_per_s: The rate of all clients together (open loop), or None for as fast as possible (closed loop).
-        start_ns: The monotonic time of the first op, or 0 to start with the first connection.
-        stop_ns: The monotonic time at which sending ends, or 0 to go on until SIGTERM.
-        passfile: The path of a libpq password file (mode 0600), or "" to leave that to PGPASSFILE.
-        prepared: False behind a pooler that does not carry prepared statements. An op is still one round trip.
-        connect_timeout_s: For each host. For libpq, 0 means no timeout here and in the next two.
-        query_timeout_s: After this, an op's outcome is unknown and its connection is dropped.
-        tcp_user_timeout_s: For data that the peer does not acknowledge.
-        retry_min_s: The pause after all hosts have failed. It doubles, with jitter, up to retry_max_s.
-        late_max_s: A due op that is not sent within this time is recorded as not sent.
-        drain_s: How long open ops may take to finish after the stop.
-        pause_s: The pause between two ops of a client in a closed loop.
-        level: The isolation level of ops that are transactions, as a drill writes it.
-        reads_only: See ``Options``, also for params and epoch_ns.
-        argv: The command of a load that is a program. It runs in folder.
+        name: The worker's name, which is also the name of its recording's directory in ``ops_folder``.
+        dsn: Where to connect. For libpq, this is a connection string without a password. With several hosts
+            and ``target_session_attrs=read-write``, the clients follow the primary. Other protocols usually
+            take ``host:port,host:port``.
+        clients: The number of clients. Each has one open operation at a time. Client i is process
+            ``first_process + i`` in the history. Process ``first_process + clients`` records the operations
+            that no client was free to send.
+        workload: The workload's name in ``WORKLOADS``.
+        seed: Determines every random choice.
+        rate_per_s: The combined rate of all clients (open loop), or None for as fast as possible (closed
+            loop).
+        start_ns: The monotonic time of the first operation, or 0 to start as soon as a client has connected.
+        stop_ns: The monotonic time at which to stop sending, or 0 to continue until SIGTERM.
+        passfile: The path of a libpq password file (mode 0600), or "" to use PGPASSFILE.
+        prepared: False behind a pooler that does not support prepared statements. An operation still takes
+            one round trip.
+        connect_timeout_s: The connect timeout for each host. For libpq, 0 disables this timeout, and likewise
+            the next two.
+        query_timeout_s: After this time, an operation's outcome is unknown and its connection is dropped.
+        tcp_user_timeout_s: How long sent data may remain unacknowledged by the peer.
+        retry_min_s: The pause after all hosts have failed. It doubles, with jitter, up to ``retry_max_s``.
+        late_max_s: An operation that cannot be sent within this time after it is due is recorded as not sent.
+        drain_s: How long open operations may take to finish after the worker is stopped.
+        pause_s: The pause between two operations of a client in a closed loop.
+        level: The isolation level of operations that are transactions, spelled as in a drill.
+        reads_only, params, epoch_ns: See ``Options``.
+        argv: The command of a workload that is an external program. It runs in ``folder``.
         transport: The kind of the route: ``libpq``, or the protocol of a registered client.
         client_config: The path of the client's TLS and SASL properties, or "" for plaintext.
-        pinned: Whether the clients stay with the DSN's one address, whichever node leads.
-        target: What is written to: a topic, a prefix of keys or a subscriber.
+        pinned: Whether the clients stay connected to the DSN's single address, whichever node is the leader.
+        target: What the clients write to: a topic, a key prefix or a subscriber.
         nodes: The nodes' names by address, for the recording.
-        nodes_file: The path of a JSON file with more such names, which is rewritten as nodes are replaced, or "".
-        refused: Functions that the servers refuse, which the clients' statements have to do without.
-        probe_dsns: The route from each machine of clients, if this worker also probes new connections.
+        nodes_file: The path of a JSON file with names by address, or "". The file is rewritten when nodes are
+            replaced.
+        refused: SQL functions that the servers do not allow, so the clients' statements must avoid them.
+        probe_dsns: The route's DSN for each client machine, if this worker also probes new connections.
         probe_period_s: The probe's pause after a commit.
-        probe_timeout_s: The connect timeout that the user stated, or 0.
-        probe_table: Where the probe writes.
+        probe_timeout_s: The connect timeout that the user set, or 0.
+        probe_table: The table to which the probe writes.
     """
 
     name: str
@@ -101,14 +109,15 @@ class WorkerConfig:
 
     @property
     def processes(self) -> int:
-        """How many process numbers it takes, from first_process on."""
+        """The number of process numbers that the worker uses, starting at ``first_process``."""
         return self.clients + 1
 
     def node_name(self, served_by: str) -> str:
-        """Return the name of the node that answered with its name or address. It may read ``nodes_file``.
+        """Return the node name for the name or address with which a server identified itself.
 
-        An unknown address gives the start time that follows it, from which readers of the recording find the name.
-        Taken for a name, the address would look like a second writer.
+        An address may be followed by ``@`` and the server's start time. If the address is unknown, this
+        suffix is returned, and readers of the recording resolve it to a name. Recording the address as a name
+        would make it look like a second writer. This method may read ``nodes_file``.
         """
         if served_by in self.nodes.values():
             return served_by
@@ -136,7 +145,7 @@ class WorkerConfig:
 
     @classmethod
     def read(cls, path: Path) -> WorkerConfig:
-        """Return the config in a file. Raises ConfigError naming file and key."""
+        """Read a configuration from a file. Raises ConfigError, which names the file and the key."""
         try:
             stored = json.loads(path.read_text(encoding="utf-8"))
         except (OSError, ValueError) as error:
@@ -153,9 +162,13 @@ class WorkerConfig:
 
 
 def split(config: WorkerConfig, workers: int) -> tuple[WorkerConfig, ...]:
-    """Return configs that share one load between worker processes, named ``name-0``, ``name-1`` …
+    """Divide one workload among several worker processes, which are named ``name-0``, ``name-1`` and so on.
 
-    Clients and rate are divided; the due times of the workers interleave. workers: at most as many as clients.
+    The clients and the rate are divided evenly. If there is a start time, the workers' schedules are offset
+    so that their operations interleave.
+
+    Args:
+        workers: The number of workers. It is capped at the number of clients.
     """
     workers = max(1, min(workers, config.clients))
     first, parts = config.first_process, []

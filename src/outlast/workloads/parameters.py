@@ -26,16 +26,17 @@ _COUNT_MAX: Final = 1000
 
 @dataclass(frozen=True, slots=True)
 class Parameter:
-    """A setting of a workload. Declaring one with a default that it would refuse raises ValueError.
+    """A setting of a workload. Declaring one with an invalid default raises ValueError.
 
     Args:
         name: Its key in a drill, below ``workload.NAME``.
         kind: Its type. A duration is written like ``150ms``, and the workload receives it in seconds.
-        default: Its value if the drill leaves it out. With None, the workload then receives no value.
-        about: What it means.
-        minimum: The least number or duration that is accepted.
-        maximum: The greatest number or duration that is accepted.
-        choices: The strings that are accepted, also as members of a list. Empty accepts any.
+        default: Its value if the drill omits it. If the default is None, the workload then receives no value.
+        about: Its description.
+        minimum: The smallest number or duration that is accepted.
+        maximum: The largest number or duration that is accepted.
+        choices: The strings that are accepted, also as members of a list. If it is empty, any string is
+            accepted.
     """
 
     name: str
@@ -60,7 +61,7 @@ class Parameter:
 
     @property
     def expected(self) -> str:
-        """The values that are accepted, in words."""
+        """A description of the accepted values, for messages."""
         unit = " s" if self.kind == "duration" else ""
         kind = _KINDS[self.kind]
         if self.choices:
@@ -82,7 +83,7 @@ class Parameter:
         raise ConfigError(f"must be {self.expected}, got {value!r}", key=key)
 
     def _accepted(self, value: Any) -> Any:
-        """Return the value in this parameter's type, or None if it is refused."""
+        """Convert a value to this parameter's type, or return None if it is invalid."""
         if self.kind == "bool":
             value = as_switch(value)
             return value if isinstance(value, bool) else None
@@ -114,12 +115,15 @@ class Parameter:
 def small_int(
     name: str, default: int, about: str, *, minimum: int = 0, maximum: int = _COUNT_MAX
 ) -> Parameter:
-    """Return a parameter that takes a whole number, by default from 0 to 1000."""
+    """Return an integer parameter, whose range is 0 to 1000 by default."""
     return Parameter(name, "int", default, about, minimum=minimum, maximum=maximum)
 
 
 def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:
-    """Return the parameters of a workload that declares only ``params``. Their defaults may be out of range."""
+    """Return integer parameters for a workload that declares only ``params``.
+
+    The defaults are not copied into them, because a default may be outside the accepted range.
+    """
     return tuple(Parameter(name, "int", None, "", minimum=0, maximum=_COUNT_MAX) for name in defaults)
 
 

@@ -18,15 +18,17 @@ LIBPQ = "libpq"
 
 
 class Reply(NamedTuple):
-    """How an op ended.
+    """The result of an operation.
 
     Args:
-        outcome: OK if it was acknowledged, FAIL only if it certainly did not happen, and otherwise INFO (unknown).
-        told: What a read saw. An integer becomes the op's value, a string its JSON payload, and None leaves both.
+        outcome: OK if it was acknowledged, FAIL only if it certainly did not happen, and otherwise INFO
+            (unknown).
+        told: The result of a read. An integer becomes the operation's value, a string becomes its JSON
+            payload, and None leaves both unchanged.
         node: The node that answered, or "" if that is unknown.
-        lsn: The op's position in the system's log, or 0 if that is unknown.
+        lsn: The operation's position in the system's log, or 0 if that is unknown.
         error: Why it was not acknowledged.
-        keep: Whether the connection can be used for another op.
+        keep: Whether the connection can be used for another operation.
     """
 
     outcome: Outcome
@@ -41,22 +43,26 @@ class ProtocolClient(Protocol):
     """A client that runs one operation at a time."""
 
     async def connect(self) -> None:
-        """Connect to the node that serves. Raises OSError, naming what was tried. The caller sets the timeout."""
+        """Connect to the node that serves requests. The caller applies the timeout.
+
+        Raises:
+            OSError: The connection failed. The message should name what was tried.
+        """
         ...
 
     async def call(self, call: Invocation) -> Reply:
-        """Send one op, once, and return how it ended. After an OSError or a timeout its outcome is unknown."""
+        """Send one operation without retrying it. After an OSError or a timeout, its outcome is unknown."""
         ...
 
     def close(self) -> Awaitable[None] | None:
-        """Drop the connections; ``connect`` may follow. It may be ``async``."""
+        """Close the connections. ``connect`` may be called again afterwards. This method may be ``async``."""
         ...
 
 
 async def close_client(client: ProtocolClient) -> None:
-    """Close a client. One that closes asynchronously is given a second, because its peer may be gone."""
+    """Close a client. An asynchronous close is limited to one second, because the peer may be gone."""
     if (closing := client.close()) is not None:
-        import asyncio  # here: workers without an event loop import this module too
+        import asyncio  # imported late, because workers without an event loop also load this module
 
         with suppress(OSError):
             await asyncio.wait_for(closing, 1.0)
@@ -73,24 +79,26 @@ class Routed(Protocol):
 
     @property
     def route(self) -> str:
-        """The name of the route among the cluster's (``log-primary``)."""
+        """The name of one of the cluster's routes, such as ``log-primary``."""
         ...
 
 
 Contents = Mapping[str, I64]
-"""What a final read found: all values, sorted, under the workload's name, and whatever else its checks need."""
+"""The result of a final read: all values, sorted, under the workload's name, and any other data for its checks."""
 
 
 class ClientFactory(NamedTuple):
-    """How one workload speaks one protocol.
+    """The client implementation of one workload for one protocol.
 
     Args:
-        make: Returns a client from the worker's configuration and the client's number. A ValueError refuses the DSN.
-        read: The final read, which runs on the clients' host. It raises OSError if it fails. Without one, the
-            workload is judged by its ops alone.
-        is_default: Whether ``outlast load --bootstrap`` uses this protocol for the workload unless told otherwise.
-        durability: What an acknowledgement promises, for the report of such a load.
-        check_config: Raises ConfigError for a bad ``--client-config`` file. Without one, that option is refused.
+        make: Creates a client from the worker's configuration and the client's number. It raises ValueError
+            for an invalid DSN.
+        read: The final read, which runs on the clients' host. It raises OSError if it fails. Without it, the
+            workload is checked from its operations alone.
+        is_default: Whether ``outlast load --bootstrap`` uses this protocol for the workload by default.
+        durability: What an acknowledgement guarantees. The report of ``outlast load`` displays it.
+        check_config: Raises ConfigError for an invalid ``--client-config`` file. Without it, that option is
+            rejected.
     """
 
     make: Callable[[WorkerConfig, int], ProtocolClient]
@@ -101,9 +109,10 @@ class ClientFactory(NamedTuple):
 
 
 def addresses_of(dsn: str) -> list[tuple[str, int]]:
-    """Return the (host, port) pairs of ``host:port,host:port``; an IPv6 host stands in brackets.
+    """Parse ``host:port,host:port`` into (host, port) pairs. An IPv6 host is written in brackets.
 
-    Raises ValueError naming a part that is not an address.
+    Raises:
+        ValueError: A part is not an address. The message names it.
     """
     addresses = []
     for part in dsn.split(","):

@@ -14,19 +14,19 @@ CLIENT_FACTORIES: Final[Registry[ClientFactory]] = Registry("clients", ClientFac
 
 
 def factory_of(workload: str, protocol: str) -> ClientFactory | None:
-    """Return what makes a workload's clients for a protocol, or None if no plugin offers that."""
+    """Return the client factory for a workload and a protocol, or None if no plugin provides one."""
     return CLIENT_FACTORIES.get(f"{workload}/{protocol}")
 
 
 def spoken() -> dict[tuple[str, str], ClientFactory]:
-    """Return every factory by workload and protocol, a workload's default protocol first."""
+    """Return every factory, keyed by (workload, protocol). Each workload's default protocol comes first."""
     offered = sorted(CLIENT_FACTORIES.items(), key=lambda item: not item[1].is_default)
     by_pair = {name.rpartition("/")[::2]: factory for name, factory in offered}
     return {pair: factory for name in WORKLOADS for pair, factory in by_pair.items() if pair[0] == name}
 
 
 def client_for(config: WorkerConfig, number: int) -> ProtocolClient:
-    """Return a worker's client of that number. Raises ConfigError if no plugin offers one for its protocol."""
+    """Create a worker's client with this number. Raises ConfigError for an unsupported protocol or an invalid DSN."""
     factory = factory_of(config.workload, config.transport)
     if factory is None:
         raise ConfigError(

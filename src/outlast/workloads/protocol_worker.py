@@ -1,7 +1,8 @@
-"""A worker that drives ``ProtocolClient``s in asyncio, at a fixed rate or as fast as they are answered.
+"""A worker that runs ``ProtocolClient`` instances in asyncio, at a fixed rate or as fast as they get responses.
 
-An op that no client can take in time is recorded as not sent. A timeout leaves an op's outcome unknown and closes its
-connection. Without a rate, each failed attempt to connect is recorded as a failed op.
+An operation that no client is free to send in time is recorded as not sent. After a timeout, an operation's
+outcome is unknown and its connection is closed. If no rate is set, each failed connection attempt is recorded
+as a failed operation.
 """
 
 from __future__ import annotations
@@ -47,11 +48,11 @@ class ProtocolWorker:
         self._rng = random.Random(f"{config.seed}/pauses")
 
     def stop(self) -> None:
-        """Send no more ops; ``run`` returns once those open have ended, or drain_s later."""
+        """Stop sending. ``run`` returns when the open operations have ended, or after ``drain_s`` at the latest."""
         self._stopped = True
 
     def run(self) -> None:
-        """Run to the end of the config's time. Whatever was sent is on record whenever this process dies."""
+        """Run until the configured end or ``stop``. Every operation is recorded before it is sent."""
         try:
             asyncio.run(self._main())
         finally:
@@ -92,7 +93,7 @@ class ProtocolWorker:
     async def _client(self, number: int) -> None:
         config, client = self._config, self._clients[number]
         pause_s = config.retry_min_s
-        down_ns = NEVER  # since when it has had no connection, until its next op
+        down_ns = NEVER  # when it lost its connection; reset after its next operation
         while not self._stopped:
             try:
                 async with asyncio.timeout(config.connect_timeout_s):
@@ -122,7 +123,11 @@ class ProtocolWorker:
             await asyncio.sleep(config.retry_min_s * self._rng.uniform(0.5, 1.0))
 
     async def _my_turn(self) -> int | None:
-        """Wait for this client's next op. Return when it was due if it had to wait, else NEVER; None at the end."""
+        """Wait until this client should send its next operation.
+
+        Return the operation's due time if it had to wait for a free client, NEVER if it did not, or None if
+        the workload has ended.
+        """
         if self._config.rate_per_s is None:
             await asyncio.sleep(seconds_until(self._config.start_ns))
         if self._over() or self._config.rate_per_s is None:
@@ -159,10 +164,10 @@ class ProtocolWorker:
             self._busy -= 1
         return reply
 
-    # Ops at a rate.
+    # Dispatching operations at a fixed rate.
 
     async def _dispatch(self, rate_per_s: float) -> None:
-        """Give each op, when it is due, to the client that has waited longest."""
+        """Hand each operation, when it is due, to the client that has been idle longest."""
         config = self._config
         late_max_ns = int(config.late_max_s * NS_PER_S)
         while not self._ready and not self._over():  # noqa: ASYNC110

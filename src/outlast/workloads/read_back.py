@@ -27,13 +27,16 @@ PAUSE_S: Final = 0.2
 
 
 async def read_back(config: WorkerConfig) -> Contents:
-    """Return what the load of a config left; {} for a load that is judged by its ops alone. Raises OSError."""
+    """Return the data that a workload left, or {} if it is checked from its operations alone. Raises OSError."""
     factory = factory_of(config.workload, config.transport)
     return await factory.read(config) if factory and factory.read else {}
 
 
 class ExternalFinalRead:
-    """Reads back a load on an external cluster, in this process. Its nodes cannot be asked singly or compared."""
+    """The final read on an external cluster, which runs in this process.
+
+    The cluster's nodes cannot be queried individually, so they are not compared.
+    """
 
     def __init__(self, config: WorkerConfig) -> None:
         self._config = config
@@ -53,7 +56,7 @@ class ExternalFinalRead:
 
 
 def main(arguments: list[str]) -> int:
-    """Read as one config says, and write the arrays to a file."""
+    """Do the final read for one configuration file, and write the arrays to the output file."""
     if len(arguments) != 2:
         print("usage: python -m outlast.workloads.read_back CONFIG.json OUT.npz", file=sys.stderr)
         return ConfigError.exit_code

@@ -1,6 +1,7 @@
-"""The base class of workloads whose clients speak a system's own protocol over one of its routes.
+"""The base class of workloads whose clients use a system's own protocol over one of its routes.
 
-Worker processes import this module, so the methods that only the runner calls import their code when they are called.
+Worker processes import this module, so the methods that only the runner calls import their dependencies
+lazily.
 """
 
 from __future__ import annotations
@@ -24,20 +25,28 @@ if TYPE_CHECKING:
 class RoutedWorkload(Workload):
     """A workload with asyncio clients. A subclass declares ``name``, ``route``, ``checkers`` and ``generator``.
 
-    Its client and final read come from the ``ClientFactory`` that a plugin lists as ``"NAME/KIND"``, where KIND is the
-    kind of the route. The client finds the route's DSN in ``config.dsn``, and a name that is new in each run, for a
-    topic or a key, in ``config.target``.
+    Its client and its final read come from the ``ClientFactory`` that a plugin lists as ``"NAME/KIND"``,
+    where KIND is the kind of the route. The client finds the route's DSN in ``config.dsn``. ``config.target``
+    holds a name for a topic or a key, which is different in each run.
     """
 
     route: ClassVar[str]
     """The name of its route among those of the cluster's ``routes()``, for example ``log-primary``."""
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Return the parameters of a client that is pinned to a node. clients: how many follow the leader."""
+        """Return the parameters for a client that is pinned to a node.
+
+        Args:
+            clients: The number of clients that follow the leader.
+        """
         return params
 
     def check_access(self, cluster: Cluster, route: str) -> None:
-        """Raise UnavailableError if the cluster lacks its route, it has no client for it, or another was asked for."""
+        """Raise UnavailableError if the workload cannot use this cluster.
+
+        That is the case if the cluster lacks the workload's route, if no client supports the route's
+        protocol, or if a different route was requested on a cluster without PostgreSQL servers.
+        """
         from outlast.routes.registry import own_route
         from outlast.systems.base import HasServers
 
@@ -94,7 +103,7 @@ def load_route(cluster: Cluster, workload: Routed) -> RouteView:
 def routed_configs(
     cluster: Cluster, workload: RoutedWorkload, spec: WorkloadSpec, base: WorkerConfig
 ) -> list[WorkerConfig]:
-    """Return the workers of a routed workload. The final read uses the first one's target."""
+    """Return the worker configurations of a routed workload. The final read uses the first one's target."""
     taken = load_route(cluster, workload)
     first = replace(
         base,

@@ -27,15 +27,15 @@ POLL_S: Final = 0.05
 
 
 class RoutedFinalRead:
-    """Reads everything back over the loads' own routes, and compares what the nodes hold.
+    """Reads all data back over the workloads' own routes, and compares the nodes' contents.
 
-    Each node is compared once it has applied everything that was committed when the reading ended.
+    Each node is compared after it has applied everything that was committed by the end of the read.
 
     Args:
-        configs: The first worker's configuration of each workload.
+        configs: The configuration of each workload's first worker.
         host: The host to read from.
         folder: The run's directory, for temporary files.
-        excused: Nodes with a fault that is never healed. They are not compared.
+        excused: The nodes that need not be back. They are not compared, unless one of them is the leader.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class RoutedFinalRead:
         self._folder = folder
 
     async def read(self) -> FinalRead:
-        """Read everything. Raises ClusterError when it cannot be read, or no node leads."""
+        """Read all the data. Raises ClusterError if it cannot be read or the cluster has no leader."""
         cluster = self._cluster
         values: dict[str, I64] = {}
         for config in self._configs:
@@ -81,7 +81,7 @@ class RoutedFinalRead:
         )
 
     async def _values(self, config: WorkerConfig) -> Mapping[str, I64]:
-        """Return what a load has left, read by a program on the clients' host."""
+        """Read back a workload's data by running ``read_back`` on the clients' host."""
         host = self._host
         path, out = host.folder / f"{config.name}-read.json", self._folder / f"{config.name}-read.npz"
         config.write(path)
@@ -105,9 +105,10 @@ class RoutedFinalRead:
 async def read_contents(
     cluster: HasContents, nodes: Sequence[str], position: int
 ) -> list[NodeContent | None]:
-    """Return what each node holds once it has applied position; None for one that does not get there in time.
+    """Return each node's contents after it has applied ``position``, or None for a node that is too slow to get there.
 
-    Retention and timeouts change a log even without clients, so nodes that differ in position are read again.
+    Retention and timeouts change a log even when there are no clients. If the nodes' contents differ and
+    their positions differ too, they are therefore read again.
     """
     deadline = scaled_deadline_ns(CATCH_UP_TIMEOUT_S)
     while True:

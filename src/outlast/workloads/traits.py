@@ -1,4 +1,4 @@
-"""What the limits of a drill need to know about a workload's operations."""
+"""Properties of a workload's operations that the checks of a drill depend on."""
 
 from __future__ import annotations
 
@@ -14,26 +14,29 @@ class Named(Protocol):
 
 
 def read_function(workload: Workload) -> str:
-    """Return the function of its reads, which it declares as ``read_function``; "" when it has none."""
+    """Return the workload's ``read_function``, which is the function name of its reads, or "" if it has none."""
     return str(getattr(workload, "read_function", ""))
 
 
 def write_function(workload: Named) -> str:
-    """Return the function of the writes that the final read finds: ``write_function``, or else its name."""
+    """Return the function name of the writes that the final read finds: ``write_function``, or the workload's name."""
     return str(getattr(workload, "write_function", workload.name))
 
 
 def has_writes(workload: Workload) -> bool:
-    """Whether it does anything but read."""
+    """Return whether the workload writes, and does not only read."""
     return read_function(workload) != workload.name
 
 
 def functions(workload: Workload) -> tuple[str, ...]:
-    """Return the functions of a workload that shares its drill: its name, its reads and any ``other_functions``."""
+    """Return the function names that identify a workload's operations in a history that it shares with others.
+
+    These are its name, its read function and any ``other_functions``.
+    """
     more = getattr(workload, "other_functions", ())
     return tuple(dict.fromkeys(filter(None, (workload.name, read_function(workload), *more))))
 
 
 def names_timelines(workload: Workload) -> bool:
-    """Whether each acknowledgement says which PostgreSQL timeline it came from."""
+    """Return whether each acknowledgement reports the PostgreSQL timeline that it came from."""
     return as_workload(workload).names_timelines

@@ -1,4 +1,4 @@
-"""A worker process: the clients of one config, in a loop that suits their protocol.
+"""The entry point of a worker process, which runs the clients of one configuration.
 
 python -m outlast.workloads.worker CONFIG.json
 """
@@ -17,7 +17,7 @@ from outlast.workloads.config import WorkerConfig
 
 
 def make_worker(config: WorkerConfig) -> Worker:
-    """Return the worker that a configuration's workload makes for it. Raises ConfigError."""
+    """Create the worker for a configuration. Raises ConfigError."""
     if config.workload not in WORKLOADS:
         raise ConfigError(f"unknown workload {config.workload}", key="workload")
     return WORKLOADS[config.workload].worker(config)
