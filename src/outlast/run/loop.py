@@ -66,7 +66,7 @@ class RunDriver(ABC):
         """Stop the clients. It is called even if ``start_load`` failed."""
 
     def is_judged_after(self, error: BaseException) -> bool:
-        """Return whether a run that an error or a cancellation cut short is still read back and judged."""
+        """Return whether a run that an error or a cancellation cut short still gets a final read and is checked."""
         return False
 
     async def review(self, record: RunRecord) -> tuple[RunRecord, More | None]:

@@ -1,4 +1,4 @@
-"""Reads back what a routed workload wrote. In a lab it runs on the clients' host:
+"""Reads back what a routed workload wrote. In a lab, it runs on the clients' host.
 
 python -m outlast.workloads.read_back CONFIG.json OUT.npz
 """

@@ -86,9 +86,8 @@ class _Text:
             except json.JSONDecodeError as error:
                 cut = error.msg.startswith("Unterminated") or len(self.buffer) - error.pos < _NEAR
                 self.size *= 2  # doubling keeps the total cost of re-parsing a long value linear
-                problem = self.error(
-                    f"invalid JSON: {error.msg}", error.pos
-                )  # Build the error now, because more() moves the buffer.
+                # Build the error first, because more() moves the buffer and invalidates the position.
+                problem = self.error(f"invalid JSON: {error.msg}", error.pos)
                 if cut and self.more():
                     continue
                 raise problem from None
