@@ -93,10 +93,8 @@ async def add_node(
 ) -> NodeView:
     """Add a node, and return its view once it is streaming. A failure leaves nothing behind.
 
-    Args:
-        name: The node's name, or None for the result of ``next_name``.
-        neighbours: The other clusters in the same file. The node must not take their names, addresses or
-            ports.
+    The default name comes from ``next_name``. The node must not take a name, address or port of the
+    ``neighbours``, which are the other clusters in the same file.
 
     Raises:
         ConfigError: The name or the port is in use.

@@ -193,12 +193,10 @@ def _error_at(message: str, text: str, offset: int, file: str | None) -> History
 def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX) -> list[tuple[Any, int]]:
     """Parse an EDN text, and return each form with the offset at which it begins. O(length).
 
-    If the text is a single vector or list, its items are returned, because that is how Knossos reads
-    histories.
+    If the text is a single vector or list, its items are returned, as in Knossos.
 
     Raises:
-        HistoryError: A bracket is unclosed or mismatched, or a character is invalid. The error names the
-            line.
+        HistoryError: A bracket is unclosed or mismatched, or a character is invalid. It names the line.
     """
     forms: list[Any] = []
     starts: list[int] = []
