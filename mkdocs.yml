@@ -43,6 +43,7 @@ nav:
       - guides/existing-cluster.md
       - guides/kubernetes.md
   - More guides:
+      - guides/ready-made-labs.md
       - guides/write-a-drill.md
       - guides/failure-rates.md
       - guides/soak.md

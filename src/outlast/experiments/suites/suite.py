@@ -103,12 +103,7 @@ async def run_suite(
     ]
     members = _with_fast_forward(members, suite, request)
     spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
-    specs = {
-        check: _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
-        if check.settings
-        else spec
-        for check in suite.checks
-    }
+    specs = {check: _cluster_of_check(check, suite, request, spec) for check in suite.checks}
     _refuse_without_extras(list(specs.values()), members, request)
     reports: list[MemberReport] = []
     ended = ""
@@ -271,6 +266,15 @@ def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> Clus
             load_cluster(source, request.cluster_overrides, needs=needs), spec, "the suite"
         )
     return _monitored(spec, suite)
+
+
+def _cluster_of_check(
+    check: SuiteCheck, suite: Suite, request: RunRequest, shared: ClusterSpec
+) -> ClusterSpec:
+    """Return the cluster that the suite's checks share, unless this check has settings of its own."""
+    if not check.settings:
+        return shared
+    return _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
 
 
 def _monitored(spec: ClusterSpec, suite: Suite) -> ClusterSpec:
