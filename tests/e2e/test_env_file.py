@@ -5,11 +5,13 @@ from __future__ import annotations
 import stat
 from pathlib import Path
 
+import psycopg
 import pytest
 from program import outlast
 from skips import needs
 
 from outlast.hosts.state import state_folder
+from outlast.plugins.pg_auto_failover.settings import HEALTH_USER
 
 pytestmark = pytest.mark.lab
 
@@ -75,5 +77,8 @@ def test_the_shipped_env_files_take_effect(name, user, patients, network, tmp_pa
         )
         rules = outlast("psql", "--superuser", "-Atc", "select address from pg_hba_file_rules").out
         assert network in rules.split()
+        port = outlast("status", "--json").json["nodes"][0]["published_port"]
+        with pytest.raises(psycopg.OperationalError, match="rejects connection"):
+            psycopg.connect(host="127.0.0.1", port=port, user=HEALTH_USER, dbname="postgres")
     finally:
         assert outlast("down", "--json").json["residue"] == []

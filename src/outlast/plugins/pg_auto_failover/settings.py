@@ -210,13 +210,20 @@ def _common() -> dict[str, str]:
     }
 
 
+def health_check_rules(spec: ClusterSpec) -> list[str]:
+    """Return the pg_hba.conf lines that admit the health check's role only from the monitor: its password is public."""
+    return [
+        f"host all {HEALTH_USER} {monitor(spec).address}/32 scram-sha-256",
+        f"host all {HEALTH_USER} all reject",
+    ]
+
+
 def hba_lines(spec: ClusterSpec) -> list[str]:
     """Return pg_hba.conf of the data nodes: passwords for all of the lab and nobody else."""
     return [
         *POSTGRESQL.of(spec).pg_hba,
         *tls_rules(spec),
-        f"host all {HEALTH_USER} {monitor(spec).address}/32 scram-sha-256",
-        f"host all {HEALTH_USER} all reject",
+        *health_check_rules(spec),
         "local all all scram-sha-256",
         "local replication all scram-sha-256",
         "host all all 127.0.0.1/32 scram-sha-256",
