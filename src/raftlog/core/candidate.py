@@ -1,4 +1,4 @@
-"""What a candidate and a pre-candidate do with each message: count votes, or yield to a leader of the same term."""
+"""Message handlers for candidates and pre-candidates, which count votes or yield to the term's leader."""
 
 from __future__ import annotations
 
@@ -11,13 +11,17 @@ from raftlog.core.types import NOBODY, Kind, Message, ProposalDropped, Role
 
 
 def _yield_to_leader(raft: Raft, message: Message) -> None:
-    """Someone else won this term's election. Raft §5.2, second outcome."""
+    """Become a follower of the node that won this term's election (Raft §5.2, second outcome)."""
     raft.become_follower(message.term, message.sender)
     FROM_LEADER[message.kind](raft, message)
 
 
 def _count_vote(raft: Raft, message: Message) -> None:
-    """Raft §5.2: a majority makes a leader; thesis §9.6: a majority of pre-votes makes a candidate."""
+    """Count a vote, and act on the result of the election.
+
+    A majority of votes makes a candidate the leader (Raft §5.2). A majority of pre-votes makes a
+    pre-candidate a candidate (thesis §9.6).
+    """
     outcome = record_vote(raft, message.sender, not message.reject)
     if outcome == VoteResult.WON:
         if raft.role == Role.PRE_CANDIDATE:
@@ -27,7 +31,8 @@ def _count_vote(raft: Raft, message: Message) -> None:
             name_stores(raft)
             raft.broadcast_append()
     elif outcome == VoteResult.LOST:
-        # A refused pre-vote came with a term of its own, maybe; ours stays as it is.
+        # Keep this node's term instead of the message's. A pre-vote reply can carry a term that has not
+        # begun.
         raft.become_follower(raft.term, NOBODY)
 
 

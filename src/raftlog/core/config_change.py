@@ -1,6 +1,6 @@
-"""A change of membership as a value: what a caller proposes, and what an entry of the log carries.
+"""Membership changes, as a caller proposes them and as log entries encode them.
 
-The rules under which a change may take effect are in membership.py.
+The rules that decide whether a change may take effect are in membership.py.
 """
 
 from __future__ import annotations
@@ -11,11 +11,15 @@ from enum import IntEnum
 
 
 class MembershipError(Exception):
-    """The change asked for is not allowed; nothing was changed."""
+    """The requested membership change is not allowed. Nothing was changed."""
 
 
 class Op(IntEnum):
-    """What happens to one node. UPDATE notes its store, if there is one, and carries a context."""
+    """The operation to apply to one node.
+
+    UPDATE leaves the node's role as it is. It records the node's store, if one is given, and can carry a
+    context.
+    """
 
     ADD_VOTER = 0
     REMOVE = 1
@@ -24,7 +28,11 @@ class Op(IntEnum):
 
 
 class Transition(IntEnum):
-    """AUTO uses a joint configuration only where it must and then leaves it by itself."""
+    """How a change uses joint consensus.
+
+    AUTO enters a joint configuration only if the change needs one. JOINT_IMPLICIT and JOINT_EXPLICIT always
+    enter one. The leader leaves it automatically, except with JOINT_EXPLICIT.
+    """
 
     AUTO = 0
     JOINT_IMPLICIT = 1
@@ -33,7 +41,11 @@ class Transition(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """What happens to one node. store: the id of its data folder, "" to leave that open."""
+    """A change to one node.
+
+    Attributes:
+        store: The id of the node's data directory, or "" to leave it unspecified.
+    """
 
     op: Op
     node: int
@@ -43,16 +55,19 @@ class Change:
 _HEAD = struct.Struct(">BH")
 _ONE = struct.Struct(">BQ")
 _WITH_STORES = 0x80
-"""Set in the first byte when a store follows for each change, its length first. Older versions read no such change;
-none is made before every member runs a newer one."""
+"""A flag in the first byte. If it is set, the changes are followed by one length-prefixed store id each.
+
+Older versions cannot read this encoding, so it is not used until every member runs a version that can.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ConfigChange:
-    """Changes that take effect together once their entry is applied; none at all means: leave the joint
-    configuration.
+    """A set of changes that take effect together when their entry is applied.
 
-    context: opaque bytes for the caller, for example a new node's address.
+    Attributes:
+        changes: An empty tuple means that the cluster leaves the joint configuration.
+        context: Opaque bytes for the caller, such as a new node's address.
     """
 
     changes: tuple[Change, ...] = ()
@@ -66,7 +81,7 @@ class ConfigChange:
 
     @property
     def enters_joint(self) -> bool:
-        """Whether this needs, or asks for, a joint configuration."""
+        """Whether this change needs or requests a joint configuration."""
         moved = sum(change.op != Op.UPDATE or not change.store for change in self.changes)
         return bool(self.changes) and (self.transition != Transition.AUTO or moved > 1)
 
@@ -80,7 +95,10 @@ class ConfigChange:
 
     @classmethod
     def decode(cls, data: bytes) -> ConfigChange:
-        """Return the change that an entry's data carries. Raises struct.error or ValueError when it is none."""
+        """Decode the data of a log entry.
+
+        Raises ValueError if it is not a valid membership change, or IndexError if a store id is missing.
+        """
         if not data:
             return cls()
         try:

@@ -1,4 +1,4 @@
-"""Elections: who stands, and who votes for whom. The same for every role, so it stands in each role's table."""
+"""Elections: starting a campaign and answering vote requests. These handlers are the same for every role."""
 
 from __future__ import annotations
 
@@ -8,7 +8,13 @@ from raftlog.core.types import FORCE, NOBODY, Kind, Message, Role
 
 
 def campaign(raft: Raft, *, pre: bool, force: bool = False) -> None:
-    """Stand for election if this node may. pre: ask first (thesis §9.6). force: the leader wants it (thesis §3.10)."""
+    """Start an election, if this node is allowed to.
+
+    Args:
+        pre: Whether to run a pre-vote first (thesis §9.6).
+        force: Whether this is a leadership transfer, in which voters ignore the leader's lease (thesis
+            §3.10).
+    """
     if raft.role == Role.LEADER or not raft.promotable or raft.log.unapplied_config_change():
         return
     if pre:
@@ -20,7 +26,8 @@ def campaign(raft: Raft, *, pre: bool, force: bool = False) -> None:
     context = FORCE if force else b""
     for node in raft.config.electorate:
         if node == raft.id:
-            raft.send(Message(reply, to=node, term=term))  # counted once our own vote is on disk
+            # This node's own vote counts only once it is on disk.
+            raft.send(Message(reply, to=node, term=term))
             continue
         raft.counters.vote_requests_sent += 1
         last = raft.log.last_index
@@ -28,13 +35,13 @@ def campaign(raft: Raft, *, pre: bool, force: bool = False) -> None:
 
 
 def record_vote(raft: Raft, node: int, granted: bool) -> VoteResult:
-    """Count a vote, the first answer of each node only; return how the election stands."""
+    """Record a node's vote, unless it has already answered, and return the state of the election."""
     raft.votes.setdefault(node, granted)
     return raft.config.election(raft.votes)
 
 
 def may_vote_for(raft: Raft, message: Message) -> bool:
-    """Whether this node's vote is still free for the sender: one vote a term (Raft §5.2)."""
+    """Return whether this node can still vote for the sender. A node has one vote per term (Raft §5.2)."""
     if raft.vote == message.sender:
         return True
     if message.kind == Kind.PRE_VOTE and message.term > raft.term:
@@ -49,7 +56,8 @@ def _stand(raft: Raft, _message: Message) -> None:
 def _answer_vote(raft: Raft, message: Message) -> None:
     reply = Kind.VOTE_REPLY if message.kind == Kind.VOTE else Kind.PRE_VOTE_REPLY
     if may_vote_for(raft, message) and raft.log.is_up_to_date(message.index, message.log_term):
-        # A pre-vote is granted for the term asked, which is not ours yet.
+        # The reply carries the request's term, because a pre-vote is for a term that this node has not
+        # reached.
         raft.send(Message(reply, to=message.sender, term=message.term))
         if message.kind == Kind.VOTE:
             raft.election_elapsed = 0

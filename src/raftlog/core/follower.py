@@ -1,4 +1,4 @@
-"""What a follower does with each message, and what every role does with those of a leader of its own term."""
+"""Message handlers for followers. Candidates also use them for messages from the leader of their term."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ from raftlog.core.types import NOBODY, Kind, Message, ProposalDropped, ReadState
 
 
 def take_append(raft: Raft, message: Message) -> None:
-    """Store a leader's entries if the logs agree before them, else say where they may agree. Raft §5.3,
-    figure 2."""
+    """Handle AppendEntries (Raft §5.3, figure 2).
+
+    The entries are appended if the log matches the leader's at the preceding entry. Otherwise the rejection
+    carries a hint, which is the last index at which the logs can match.
+    """
     log = raft.log
     if message.index < log.committed:
-        # Everything up to our commit index agrees already: an old or repeated message.
+        # The log is known to match up to the commit index, so this message is stale or a duplicate.
         raft.send(Message(Kind.APPEND_REPLY, to=message.sender, index=log.committed))
         return
     last = log.try_append(message.index, message.log_term, message.entries, message.commit)
@@ -27,14 +30,13 @@ def take_append(raft: Raft, message: Message) -> None:
 
 
 def take_heartbeat(raft: Raft, message: Message) -> None:
-    """Commit what the leader knows to be stored here, and answer with the mark of its reads. Raft §5.2,
-    thesis §6.4."""
+    """Advance the commit index, and echo the heartbeat's ReadIndex context (Raft §5.2, thesis §6.4)."""
     raft.log.commit_to(message.commit)
     raft.send(Message(Kind.HEARTBEAT_REPLY, to=message.sender, context=message.context))
 
 
 def take_snapshot(raft: Raft, message: Message) -> None:
-    """Install a leader's snapshot, or say that it is not needed. Raft §7."""
+    """Restore the leader's snapshot if it is needed, and reply with the index up to which the logs match (Raft §7)."""
     point = message.snapshot
     if point is not None:
         restored = raft.restore(point)
@@ -49,7 +51,7 @@ def _heard_leader(raft: Raft, message: Message) -> None:
 
 
 def _forward(raft: Raft, message: Message) -> None:
-    """Pass a request on to the leader, where one is known."""
+    """Forward a request to the leader. Without a known leader it is dropped, and a proposal raises ProposalDropped."""
     if raft.leader == NOBODY:
         if message.kind == Kind.PROPOSE:
             raise ProposalDropped("no leader is known")
@@ -59,7 +61,7 @@ def _forward(raft: Raft, message: Message) -> None:
 
 
 def _timeout_now(raft: Raft, _message: Message) -> None:
-    """Campaign at once, without a pre-vote: the leader asks for it and its lease must not stop us. Thesis §3.10."""
+    """Start an election for a leadership transfer. It skips the pre-vote and overrides the lease (thesis §3.10)."""
     campaign(raft, pre=False, force=True)
 
 

@@ -1,4 +1,4 @@
-"""What a leader does with each message: take proposals, follow its followers' progress, answer reads, hand over."""
+"""Message handlers for the leader: proposals, heartbeats, replication, leadership transfer and reads."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ from raftlog.core.types import (
 
 
 def _propose(raft: Raft, message: Message) -> None:
-    """Append a client's entries and send them out. Raft §5.3."""
+    """Append the proposed entries and replicate them (Raft §5.3).
+
+    A membership change that is not allowed at this time is replaced by an empty entry.
+    """
     if raft.id not in raft.progress:
         raise ProposalDropped("this leader is no longer a member")
     if raft.transferee != NOBODY:
@@ -43,16 +46,20 @@ def _propose(raft: Raft, message: Message) -> None:
 
 
 def config_change_allowed(raft: Raft, change: ConfigChange) -> bool:
-    """One change at a time: the one before must be applied, and only a joint configuration can be left.
-    Thesis §4.1, §4.3."""
+    """Return whether a membership change may be proposed now (thesis §4.1, §4.3).
+
+    The previous change must have been applied. In a joint configuration, the only allowed change is to leave
+    it. Outside of one, that change is not allowed.
+    """
     applied = raft.pending_config_index <= raft.log.applied
     return applied and raft.config.joint == change.leaves_joint
 
 
 def name_stores(raft: Raft) -> None:
-    """Propose to note the stores of members where they are not known, once each of these was heard from.
+    """Propose to record the store ids that the configuration lacks, once all of those members have reported theirs.
 
-    That is the second entry of a new cluster, and what happens to an older one when its last member runs this version.
+    In a new cluster, this is the leader's second entry. A cluster that an older version created gets the
+    entry when its last member has been upgraded.
     """
     unnamed = raft.config.nodes - raft.config.stores.keys()
     if not unnamed or not unnamed <= raft.stores_heard.keys():
@@ -72,10 +79,11 @@ def _beat(raft: Raft, _message: Message) -> None:
 
 
 def broadcast_heartbeat(raft: Raft, context: bytes) -> None:
-    """Tell every follower that this leader lives. Raft §5.2."""
+    """Send a heartbeat to every follower (Raft §5.2)."""
     for node, progress in sorted(raft.progress.items()):
         if node != raft.id:
-            # Never more than the follower is known to have: it may not hold what else is committed.
+            # The commit index is capped at the follower's match index, because the follower may lack the
+            # later entries.
             commit = min(progress.match, raft.log.committed)
             raft.send(Message(Kind.HEARTBEAT, to=node, commit=commit, context=context))
             progress.sent_commit = commit
@@ -83,7 +91,7 @@ def broadcast_heartbeat(raft: Raft, context: bytes) -> None:
 
 
 def _check_quorum(raft: Raft, _message: Message) -> None:
-    """Step down when no majority was heard from for an election time-out: another leader may rule. Thesis §6.2."""
+    """Step down if no majority has responded for an election timeout, since another leader may exist (thesis §6.2)."""
     heard = {node: progress.active or node == raft.id for node, progress in raft.progress.items()}
     if raft.config.vote(heard) != VoteResult.WON:
         raft.become_follower(raft.term, NOBODY)
@@ -93,12 +101,13 @@ def _check_quorum(raft: Raft, _message: Message) -> None:
 
 
 def _heartbeat_reply(raft: Raft, message: Message) -> None:
-    """A follower lives: send it what it lacks, and count it for the reads that wait. Thesis §6.4."""
+    """Send the follower any entries that it lacks, and count its reply towards pending reads (thesis §6.4)."""
     progress = raft.progress.get(message.sender)
     if progress is None:
         return
     progress.active = True
-    # A full window may have been lost whole; one more append, empty if need be, finds out.
+    # Every append in a full in-flight window may have been lost. One more append, even an empty one, detects
+    # that.
     progress.paused = False
     if progress.match < raft.log.last_index or progress.state == ProgressState.PROBE:
         raft.send_append(message.sender, even_empty=True)
@@ -127,7 +136,7 @@ def _append_reply(raft: Raft, message: Message) -> None:
 
 
 def _append_refused(raft: Raft, message: Message) -> None:
-    """Move back to where the logs may agree and try there. Raft §5.3, last paragraphs."""
+    """Move the follower's next index back to where the logs can match, and retry (Raft §5.3, last paragraphs)."""
     hint = message.hint
     if message.log_term:
         hint, _ = raft.log.last_at_or_below_term(message.hint, message.log_term)
@@ -139,7 +148,7 @@ def _append_refused(raft: Raft, message: Message) -> None:
 
 
 def _append_accepted(raft: Raft, message: Message) -> None:
-    """Count the follower's copy, commit what a majority now has, and send what comes next at once. Raft §5.3."""
+    """Commit what a majority has now stored, and send the follower its next entries at once (Raft §5.3)."""
     progress = raft.progress[message.sender]
     if progress.state == ProgressState.PROBE:
         progress.replicate()
@@ -161,20 +170,23 @@ def _append_accepted(raft: Raft, message: Message) -> None:
     if message.sender == raft.id:
         return
     while raft.send_append(message.sender, even_empty=False):
-        pass  # the window has room again: fill it now, not at the next heartbeat
+        pass  # Fill the in-flight window now instead of waiting for the next heartbeat.
     if message.sender == raft.transferee and progress.match == raft.log.last_index:
         raft.send(Message(Kind.TIMEOUT_NOW, to=message.sender))
 
 
 def _unreachable(raft: Raft, message: Message) -> None:
-    """The transport lost a message: what is in the pipeline may be gone, so probe."""
+    """Go back to probing, because the transport lost a message and the appends in flight may be lost too."""
     progress = raft.progress.get(message.sender)
     if progress is not None and progress.state == ProgressState.REPLICATE:
         progress.probe()
 
 
 def _snapshot_status(raft: Raft, message: Message) -> None:
-    """A snapshot was sent, or could not be (reject). Wait for the follower to answer before sending more."""
+    """Handle the report that a snapshot was sent, or that it failed if ``message.reject`` is set.
+
+    Replication stays paused until the follower responds.
+    """
     progress = raft.progress.get(message.sender)
     if progress is not None and progress.state == ProgressState.SNAPSHOT:
         if message.reject:
@@ -187,7 +199,7 @@ def _snapshot_status(raft: Raft, message: Message) -> None:
 
 
 def _transfer(raft: Raft, message: Message) -> None:
-    """Bring the named voter up to date, then ask it to campaign; proposals are refused meanwhile."""
+    """Bring the target voter up to date, then send it TIMEOUT_NOW. Proposals are rejected in the meantime."""
     progress = raft.progress.get(message.sender)
     if progress is None or progress.learner or message.sender in (raft.id, raft.transferee):
         return
@@ -205,8 +217,8 @@ def _transfer(raft: Raft, message: Message) -> None:
 
 def _read_index(raft: Raft, message: Message) -> None:
     if raft.log.term_or_zero(raft.log.committed) != raft.term:
-        # Until the leader has committed in its term it does not know how far earlier ones were committed. That holds
-        # for an only voter too: its commit index of before a crash need not have reached the disk.
+        # A leader does not know the true commit index until it has committed an entry in its own term. This
+        # also applies to a sole voter, whose commit index may not have reached the disk before a crash.
         raft.early_reads.append(message)
     else:
         _start_read(raft, message)
@@ -214,7 +226,7 @@ def _read_index(raft: Raft, message: Message) -> None:
 
 def _start_read(raft: Raft, message: Message) -> None:
     if raft.config.electorate == [raft.id]:
-        answer_read(raft, message, raft.log.committed)  # this leader is the majority
+        answer_read(raft, message, raft.log.committed)  # This leader alone is a majority.
         return
     raft.reads.add(message, raft.log.committed, message.context, raft.id)
     broadcast_heartbeat(raft, message.context)
@@ -228,7 +240,7 @@ def _release_early_reads(raft: Raft) -> None:
 
 
 def answer_read(raft: Raft, request: Message, index: int) -> None:
-    """Let a read go on at index: here, or at the node that forwarded it."""
+    """Report the read index to the node that requested it, which is this node or one that forwarded the read."""
     if request.sender in (NOBODY, raft.id):
         raft.read_states.append(ReadState(index, request.context))
     else:

@@ -1,10 +1,10 @@
-"""The log: entries already stored, entries on their way to the disk, and how far it is committed and applied.
+"""The Raft log: stored entries, unstable entries that are not yet on disk, and the commit and applied indices.
 
     first ……… applied ……… committed ……… stored ┊ unstable ……… last
-              └ applied ≤ committed ≤ last      ┊ └ handed out by Ready, then marked stable
+              └ applied ≤ committed ≤ last      ┊ └ returned in a Ready, then marked stable
 
-Safety rests on two rules kept here: nothing committed is ever replaced (Raft §5.4, asserted), and a new entry
-replaces a conflicting one together with everything behind it (Raft §5.3).
+This module enforces two rules on which safety depends. A committed entry is never replaced (Raft §5.4), which
+is asserted. A new entry replaces a conflicting entry and all entries after it (Raft §5.3).
 """
 
 from __future__ import annotations
@@ -16,17 +16,21 @@ from raftlog.core.storage import NO_LIMIT, Storage, limit_bytes
 from raftlog.core.types import Entry, EntryKind, LogCompacted, SnapshotPoint
 
 APPLYING_MAX: Final = 2_000
-"""Entries that one Ready hands out to apply at most: heartbeats wait for them."""
+"""The maximum number of committed entries in one Ready. Heartbeats are delayed while they are applied."""
 
 
 class RaftLog:
-    """The log of one node. storage: what is on disk. applying_bytes_max: most data that one Ready hands out
-    to apply."""
+    """The log of one node.
+
+    Args:
+        storage: The part of the log that is on disk.
+        applying_bytes_max: The limit on the data of the committed entries in one Ready.
+    """
 
     def __init__(self, storage: Storage, applying_bytes_max: int = NO_LIMIT) -> None:
         self._storage = storage
         self.paused = False
-        """Whether the caller wants nothing to apply for now."""
+        """Whether the caller has paused the applying of entries."""
         self._applying_bytes_max = applying_bytes_max
         self._unstable: list[Entry] = []
         self._offset = storage.last_index + 1
@@ -42,16 +46,18 @@ class RaftLog:
 
     @property
     def last_index(self) -> int:
-        """The last index, stored or not."""
+        """The last index, including unstable entries."""
         return self._offset + len(self._unstable) - 1
 
     @property
     def last_term(self) -> int:
-        """The term of the last entry."""
         return self.term(self.last_index)
 
     def term(self, index: int) -> int:
-        """Return the term of the entry at index; 0 beyond the end. Raises LogCompacted where a snapshot took it."""
+        """Return the term at ``index``, or 0 past the end of the log.
+
+        Raises LogCompacted if the entry was compacted.
+        """
         if index >= self._offset:
             position = index - self._offset
             return self._unstable[position].term if position < len(self._unstable) else 0
@@ -64,23 +70,23 @@ class RaftLog:
         return self._storage.term(index)
 
     def term_or_zero(self, index: int) -> int:
-        """Return the term at index, 0 when it is not known."""
+        """Return the term at ``index``, or 0 if it is unknown."""
         try:
             return self.term(index)
         except LogCompacted:
             return 0
 
     def matches(self, index: int, term: int) -> bool:
-        """Whether this log has an entry at index with that term: then all before it agree too (Raft §5.3)."""
+        """Return whether the entry at ``index`` has this term. If so, all earlier entries match too (Raft §5.3)."""
         return self.first_index - 1 <= index <= self.last_index and self.term_or_zero(index) == term
 
     def is_up_to_date(self, index: int, term: int) -> bool:
-        """Whether a log that ends at index with that term holds all that ours may have committed (Raft §5.4.1)."""
+        """Return whether a log that ends at this index and term is at least as up to date as this one (Raft §5.4.1)."""
         last = self.last_term
         return term > last or (term == last and index >= self.last_index)
 
     def entries(self, low: int, high: int, bytes_max: int = NO_LIMIT) -> Sequence[Entry]:
-        """Return the entries in [low, high) within bytes_max. Raises LogCompacted when low is gone."""
+        """Return the entries in [low, high) that fit in ``bytes_max``. Raises LogCompacted if ``low`` was compacted."""
         if low >= high:
             return ()
         if low < self.first_index:
@@ -93,7 +99,7 @@ class RaftLog:
         return limit_bytes([*stored, *self._unstable[: high - self._offset]], bytes_max)
 
     def append(self, entries: Sequence[Entry]) -> int:
-        """Put entries at their indices, replacing what was there and behind; return the last index."""
+        """Append entries, replacing any existing entries from their first index onwards. Return the last index."""
         if entries:
             after = entries[0].index - 1
             if after < self.committed:
@@ -107,10 +113,18 @@ class RaftLog:
         return self.last_index
 
     def try_append(self, index: int, term: int, entries: Sequence[Entry], commit: int) -> int | None:
-        """Take a leader's append: return the last index now known to agree with it, None when the logs differ before.
+        """Append the leader's entries if the log matches at the preceding entry.
 
-        index, term: the entry before the first one. commit: the leader's commit index. Source: Raft §5.3,
-        figure 2 (AppendEntries, rules 2 to 5).
+        Source: Raft §5.3, figure 2 (AppendEntries, rules 2 to 5).
+
+        Args:
+            index: The index of the entry that precedes ``entries``.
+            term: The term of that entry.
+            commit: The leader's commit index.
+
+        Returns:
+            The last index that is now known to match the leader's log, or None if the preceding entry does
+            not match.
         """
         if not self.matches(index, term):
             return None
@@ -129,9 +143,10 @@ class RaftLog:
         )
 
     def last_at_or_below_term(self, index: int, term: int) -> tuple[int, int]:
-        """Return the last entry at or before index whose term is at most term, and its term (0 when not known).
+        """Return the index and term of the last entry at or before ``index`` whose term is at most ``term``.
 
-        Neither log can agree at an entry of a later term, so probing skips whole terms (Raft §5.3, last paragraphs).
+        The returned term is 0 if it is unknown. The logs cannot match at an entry with a later term, so
+        probing can skip entire terms (Raft §5.3, last paragraphs).
         """
         while index > 0:
             try:
@@ -144,7 +159,7 @@ class RaftLog:
         return 0, 0
 
     def commit_to(self, index: int) -> bool:
-        """Raise the commit index to index; it never falls. Return whether it rose."""
+        """Advance the commit index to ``index``, and return whether it changed. It never decreases."""
         if index <= self.committed:
             return False
         if index > self.last_index:
@@ -156,11 +171,11 @@ class RaftLog:
         return True
 
     def try_commit(self, index: int, term: int) -> bool:
-        """Commit up to index if its entry is of the leader's own term (Raft §5.4.2, figure 8)."""
+        """Commit up to ``index`` if that entry is from the leader's current term (Raft §5.4.2, figure 8)."""
         return index > self.committed and self.term_or_zero(index) == term and self.commit_to(index)
 
     def restore(self, point: SnapshotPoint) -> None:
-        """Let a snapshot stand for the whole log (Raft §7)."""
+        """Replace the entire log with a snapshot (Raft §7)."""
         self.pending = point
         self.committed = point.index
         self._unstable = []
@@ -176,7 +191,10 @@ class RaftLog:
         return bool(self._unstable)
 
     def to_apply(self) -> Sequence[Entry]:
-        """Return committed entries not yet applied, within the size bound. None while a snapshot waits."""
+        """Return the next committed entries to apply, up to the limits on their number and size.
+
+        The result is empty while a snapshot is pending or applying is paused.
+        """
         if not self.has_to_apply:
             return ()
         end = min(self.committed, self.applied + APPLYING_MAX) + 1
@@ -184,11 +202,11 @@ class RaftLog:
 
     @property
     def has_to_apply(self) -> bool:
-        """Whether to_apply() would return any."""
+        """Whether ``to_apply()`` would return any entries."""
         return self.applied < self.committed and self.pending is None and not self.paused
 
     def unapplied_config_change(self) -> bool:
-        """Whether a membership change is committed and not yet applied: then nobody may campaign (thesis §4.1)."""
+        """Return whether a membership change is committed but not applied, which forbids campaigning (thesis §4.1)."""
         low = self.applied + 1
         while low <= self.committed:
             page = self.entries(low, self.committed + 1, 1 << 20)
@@ -198,7 +216,7 @@ class RaftLog:
         return False
 
     def stable_to(self, index: int, term: int) -> None:
-        """Note that the disk holds everything up to index, unless the entry there has been replaced meanwhile."""
+        """Mark the entries up to ``index`` as stored, unless the entry there has been replaced in the meantime."""
         position = index - self._offset
         if 0 <= position < len(self._unstable) and self._unstable[position].term == term:
             del self._unstable[: position + 1]
@@ -216,5 +234,5 @@ class RaftLog:
         self.applied = index
 
     def latest_snapshot(self) -> SnapshotPoint | None:
-        """Return the snapshot that a follower too far behind can be sent."""
+        """Return the snapshot to send to a follower that needs compacted entries."""
         return self.pending or self._storage.snapshot()

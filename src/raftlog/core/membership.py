@@ -1,19 +1,22 @@
-"""Changes of membership: who votes, who learns, and the rules under which that may change.
+"""The cluster configuration, which lists voters and learners, and the rules for changing it.
 
-    simple change       one voter more or less; old and new majorities overlap (thesis §4.1)
-    enter joint         any change; until it ends, old and new majorities must both agree (thesis §4.3)
-    leave joint         the old voters go, voters that were to become learners do
+    simple change   Adds or removes at most one voter, so old and new majorities overlap (thesis §4.1).
+    enter joint     Makes any change. Decisions then need both the old and the new majority (thesis §4.3).
+    leave joint     Drops the outgoing voters, and turns demoted voters into learners.
 
-A learner is sent the log and votes on nothing (thesis §4.2.1). A voter of the outgoing majority that becomes
-a learner waits in learners_next until the joint configuration ends, since one cannot be both.
+A learner receives the log but does not vote (thesis §4.2.1). A node cannot be both a voter and a learner, so
+an outgoing voter that is demoted stays in ``learners_next`` until the joint configuration ends.
 
-A member is a node with its data folder, its store. One whose disk was wiped has forgotten what it voted for and what it
-acknowledged; counted as the member it was, it could help to elect a leader that lacks committed entries. So the
-configuration names each member's store, and a vote or an acknowledgement from another one counts for nothing until
-the node is removed and added again: two changes, because in one step the majorities of disks need not overlap.
+A member is identified by its node id together with its store, which is the id of its data directory. A node
+whose disk was wiped has lost its vote and the entries that it acknowledged. If it still counted as the same
+member, it could help to elect a leader that lacks committed entries. The configuration therefore records each
+member's store, and votes and acknowledgements from a different store are ignored until the node is removed
+and added again. That takes two changes, because after a single step the old and the new majority need not
+share a disk.
 
-At the very first start nobody knows anyone's store, and a wiped founder looks like one that never ran. The first leader
-therefore needs the vote of every founder, and its first entries name their stores.
+When a cluster first starts, no stores are recorded yet, and a founding member with a wiped disk cannot be
+told from one that has never run. The first leader therefore needs the vote of every founding member, and its
+first entries record their stores.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ from raftlog.core.types import Membership
 
 @dataclass(slots=True)
 class Configuration:
-    """The configuration in force. Sets, so that a change is set arithmetic; Membership is its stored form."""
+    """The active configuration. It uses mutable sets to simplify changes; Membership is its stored form."""
 
     voters: set[int] = field(default_factory=set)
     outgoing: set[int] = field(default_factory=set)
@@ -41,7 +44,6 @@ class Configuration:
 
     @classmethod
     def of(cls, stored: Membership) -> Configuration:
-        """Return the configuration that a Membership describes."""
         return cls(
             set(stored.voters),
             set(stored.outgoing),
@@ -53,7 +55,7 @@ class Configuration:
         )
 
     def stored(self) -> Membership:
-        """Return this configuration as a value."""
+        """Return this configuration as an immutable Membership."""
         return Membership(
             tuple(sorted(self.voters)),
             tuple(sorted(self.outgoing)),
@@ -65,22 +67,21 @@ class Configuration:
         )
 
     def copy(self) -> Configuration:
-        """Return a configuration that can be changed without touching this one."""
         return Configuration.of(self.stored())
 
     @property
     def joint(self) -> bool:
-        """Whether two majorities must agree."""
+        """Whether this is a joint configuration, in which two majorities must agree."""
         return bool(self.outgoing)
 
     @property
     def electorate(self) -> list[int]:
-        """Every node that votes, in order."""
+        """The ids of all incoming and outgoing voters, sorted."""
         return sorted(self.voters | self.outgoing)
 
     @property
     def nodes(self) -> set[int]:
-        """Every node that is sent the log."""
+        """The ids of all nodes that receive the log."""
         return self.voters | self.outgoing | self.learners | self.learners_next
 
     def committed(self, matched: dict[int, int]) -> int:
@@ -90,11 +91,11 @@ class Configuration:
         return joint_committed(self.voters, self.outgoing, matched)
 
     def vote(self, votes: dict[int, bool]) -> VoteResult:
-        """Return whether a quorum agrees."""
+        """Return whether the vote is won, lost or still pending."""
         return joint_vote(self.voters, self.outgoing, votes)
 
     def election(self, votes: dict[int, bool]) -> VoteResult:
-        """Return how an election stands: the first leader of all needs every vote."""
+        """Return the state of an election. A cluster's first leader needs the vote of every voter."""
         if not self.founding:
             return self.vote(votes)
         if not all(votes.get(voter, True) for voter in self.voters):
@@ -102,11 +103,11 @@ class Configuration:
         return VoteResult.WON if self.voters <= votes.keys() else VoteResult.PENDING
 
     def is_member(self, node: int, store: str) -> bool:
-        """Whether a node with this store is the member of that id, as far as members' stores are known."""
+        """Return whether ``store`` is the one on record for ``node``. Any store matches if none is on record."""
         return self.stores.get(node, store) == store
 
     def forget_strangers(self) -> None:
-        """Drop the stores of nodes that are no members any more."""
+        """Drop the stores of nodes that are no longer members."""
         self.stores = {node: store for node, store in self.stores.items() if node in self.nodes}
 
     def __str__(self) -> str:
@@ -125,14 +126,19 @@ def _listed(nodes: set[int]) -> str:
 
 
 ProgressMap = dict[int, Progress]
-"""Progress by node."""
+"""The replication progress of each node, by id."""
 
 
 @dataclass(frozen=True, slots=True)
 class Changer:
-    """Applies changes to a configuration and to the progress kept for its nodes; both are copied, never changed.
+    """Applies changes to a configuration and to the progress of its nodes.
 
-    next_index: where a new node's probing starts. inflight_max, inflight_bytes_max: its window.
+    Each method returns new values and leaves ``config`` and ``tracked`` unchanged.
+
+    Attributes:
+        next_index: The index at which the leader starts to probe a new node.
+        inflight_max: The limit on the number of appends in flight to a new node.
+        inflight_bytes_max: The limit on their total size, or 0 for no limit.
     """
 
     config: Configuration
@@ -142,7 +148,7 @@ class Changer:
     inflight_bytes_max: int = 0
 
     def simple(self, changes: Sequence[Change]) -> tuple[Configuration, ProgressMap]:
-        """Change at most one voter. Raises MembershipError when that is not what the changes do (thesis §4.1)."""
+        """Apply changes that add or remove at most one voter (thesis §4.1). Raises MembershipError otherwise."""
         if self.config.joint:
             raise MembershipError("can't apply simple config change in joint config")
         config, tracked = self.config.copy(), dict(self.tracked)
@@ -155,7 +161,7 @@ class Changer:
     def enter_joint(
         self, changes: Sequence[Change], *, auto_leave: bool
     ) -> tuple[Configuration, ProgressMap]:
-        """Begin a joint configuration of the present voters and the changed ones (thesis §4.3)."""
+        """Enter a joint configuration of the current voters and the voters after the changes (thesis §4.3)."""
         if self.config.joint:
             raise MembershipError("config is already joint")
         if not self.config.voters:
@@ -197,8 +203,8 @@ class Changer:
             if not node or change.op == Op.UPDATE:
                 continue
             known = node in tracked
-            # Each node is taken out and put back where it belongs: the outcome then depends on nothing but
-            # the op.
+            # Remove the node from every set and add it back to the right one, so that the result does not
+            # depend on its previous role.
             config.voters.discard(node)
             config.learners.discard(node)
             config.learners_next.discard(node)
@@ -214,8 +220,8 @@ class Changer:
             else:
                 config.learners.add(node)
             if not known:
-                # A new node counts as active, or the next quorum check could depose its leader before it is
-                # heard.
+                # A new node starts as active. Otherwise the next quorum check could make the leader step down
+                # before the node has had time to respond.
                 window = Inflight(self.inflight_max, self.inflight_bytes_max)
                 tracked[node] = Progress(next=self.next_index, learner=learner, active=True, inflight=window)
             else:

@@ -1,12 +1,14 @@
-"""What a leader knows of one follower, and how much it may send it.
+"""The leader's record of each follower's replication progress, and flow control for appends.
 
-    state      next sent                        leaves when
-    PROBE      one append, then waits           an append is accepted → REPLICATE; the log is gone → SNAPSHOT
-    REPLICATE  appends in a pipeline, bounded   an append is refused or lost → PROBE
-    SNAPSHOT   nothing                          the follower's log reaches ours again → REPLICATE; failed →
-    PROBE
+    state      the leader sends             next state
+    PROBE      one append, then waits       REPLICATE when an append is accepted;
+                                            SNAPSHOT if the entries were compacted
+    REPLICATE  appends, pipelined within    PROBE when an append is rejected or lost;
+               the in-flight window         SNAPSHOT if the entries were compacted
+    SNAPSHOT   no appends                   REPLICATE when the follower's log reaches the leader's;
+                                            PROBE when the transfer is reported as finished or failed
 
-Source: Raft §5.3 (nextIndex, matchIndex); the three states are how etcd's raft names them.
+Source: Raft §5.3 (nextIndex, matchIndex). The names of the three states come from etcd's raft.
 """
 
 from __future__ import annotations
@@ -19,7 +21,12 @@ from raftlog.core.types import ProgressState
 
 @dataclass(slots=True)
 class Inflight:
-    """Appends that are sent and not yet answered, oldest first. count_max, bytes_max: the window (0: no bound)."""
+    """The window of appends that have been sent but not yet acknowledged, oldest first.
+
+    Attributes:
+        count_max: The limit on the number of appends.
+        bytes_max: The limit on their total payload, or 0 for no limit.
+    """
 
     count_max: int = 256
     bytes_max: int = 0
@@ -32,29 +39,31 @@ class Inflight:
         self.bytes += size
 
     def free_to(self, index: int) -> None:
-        """Forget every append that ends at or before index: the follower has it."""
+        """Release the appends that end at or before ``index``, which the follower has acknowledged."""
         sent = self.sent
         while sent and sent[0][0] <= index:
             self.bytes -= sent.popleft()[1]
 
     def reset(self) -> None:
-        """Forget all of them."""
         self.sent.clear()
         self.bytes = 0
 
     @property
     def full(self) -> bool:
-        """Whether nothing more may be sent until an answer comes."""
+        """Whether the window is full, so that no more entries may be sent until the follower responds."""
         return len(self.sent) >= self.count_max or 0 < self.bytes_max <= self.bytes
 
 
 @dataclass(slots=True)
 class Progress:
-    """One follower (or the leader itself), as its leader sees it.
+    """The leader's record of one member, which is a follower or the leader itself.
 
-    match: the highest index known to be stored there. next: the next index to send; always > match.
-    active: heard from since the last quorum check. paused: no append until a heartbeat is answered.
-    sent_commit: the highest commit index it was told.
+    Attributes:
+        next: The next index to send. It is always greater than ``match``.
+        match: The highest index that the member is known to have stored.
+        active: Whether the member has responded since the last quorum check.
+        paused: Whether appends are suspended until the member responds to an append or a heartbeat.
+        sent_commit: The highest commit index that was sent to the member.
     """
 
     next: int
@@ -68,19 +77,19 @@ class Progress:
     inflight: Inflight = field(default_factory=Inflight)
 
     def probe(self) -> None:
-        """Send one append at a time until one is accepted. After a snapshot, start behind what it covered."""
+        """Switch to sending one append at a time until one is accepted. After a snapshot, start just past its index."""
         after = self.pending_snapshot if self.state == ProgressState.SNAPSHOT else 0
         self._reset(ProgressState.PROBE)
         self.next = max(self.match, after) + 1
         self.sent_commit = min(self.sent_commit, self.next - 1)
 
     def replicate(self) -> None:
-        """Send appends in a pipeline: the logs are known to agree at match."""
+        """Switch to pipelining appends, because the logs are known to match up to ``match``."""
         self._reset(ProgressState.REPLICATE)
         self.next = self.match + 1
 
     def await_snapshot(self, index: int) -> None:
-        """Send nothing: a snapshot that ends at index is on its way."""
+        """Stop sending appends while the snapshot that ends at ``index`` is being transferred."""
         self._reset(ProgressState.SNAPSHOT)
         self.pending_snapshot = index
         self.next = index + 1
@@ -94,7 +103,7 @@ class Progress:
 
     @property
     def is_paused(self) -> bool:
-        """Whether no append may be sent now."""
+        """Whether appends must not be sent now."""
         return self.paused or self.state == ProgressState.SNAPSHOT
 
     def on_sent(self, count: int, size: int) -> None:
@@ -108,11 +117,11 @@ class Progress:
             self.paused = True
 
     def can_raise_commit(self, index: int) -> bool:
-        """Whether telling the follower that index is committed would let it commit more than it could so far."""
+        """Return whether sending ``index`` as the commit index would let the follower commit more entries."""
         return index > self.sent_commit and self.sent_commit < self.next - 1
 
     def on_accepted(self, index: int) -> bool:
-        """Note that the log is stored there up to index; return whether that is news."""
+        """Record that the follower has stored the log up to ``index``, and return whether ``match`` advanced."""
         if index <= self.match:
             return False
         self.match = index
@@ -121,9 +130,11 @@ class Progress:
         return True
 
     def on_rejected(self, refused: int, hint: int) -> bool:
-        """Move next back after the append behind `refused` was refused; return False for an answer out of date.
+        """Move ``next`` back after a rejected append. Return False, and change nothing, if the rejection is stale.
 
-        hint: the last index at which the logs may agree (Raft §5.3, the faster backtracking).
+        Args:
+            refused: The index of the entry that preceded the rejected entries.
+            hint: The last index at which the logs can match (the faster backtracking of Raft §5.3).
         """
         if self.state == ProgressState.REPLICATE:
             if refused <= self.match:

@@ -1,7 +1,10 @@
-"""Majorities: what a set of voters has committed, and how a vote stands.
+"""Quorum arithmetic: the index that a set of voters has committed, and the result of a vote.
 
-A joint configuration is two majorities that must agree (thesis §4.3). The empty majority commits everything
-and wins every vote, so that one majority joined with an empty one behaves as it does alone.
+The committed index is the median of the voters' match indices, which takes O(n log n) for n voters. A vote is
+counted in O(n).
+
+A joint configuration consists of two majorities that must both agree (thesis §4.3). An empty set of voters
+commits everything and wins every vote, so joining it with another set gives that set's result.
 """
 
 from __future__ import annotations
@@ -11,11 +14,11 @@ from enum import IntEnum
 from typing import Final
 
 INFINITE: Final = (1 << 64) - 1
-"""What the empty majority has committed."""
+"""The committed index of an empty set of voters."""
 
 
 class VoteResult(IntEnum):
-    """How an election stands."""
+    """The state of a vote."""
 
     PENDING = 1
     LOST = 2
@@ -23,9 +26,9 @@ class VoteResult(IntEnum):
 
 
 def majority_committed(voters: Iterable[int], matched: Mapping[int, int]) -> int:
-    """Return the highest index that a majority of voters has stored; a voter not in matched has stored nothing.
+    """Return the highest index that a majority of the voters has stored (Raft §5.3, §5.4).
 
-    O(n log n) in the voters. Source: Raft §5.3, §5.4.
+    A voter that is missing from ``matched`` counts as having stored nothing. O(n log n) for n voters.
     """
     indices = sorted([matched.get(voter, 0) for voter in voters])
     if not indices:
@@ -34,7 +37,7 @@ def majority_committed(voters: Iterable[int], matched: Mapping[int, int]) -> int
 
 
 def majority_vote(voters: Iterable[int], votes: Mapping[int, bool]) -> VoteResult:
-    """Return how the election stands among voters, given the votes received so far. Source: Raft §5.2."""
+    """Return the state of a vote among ``voters``, given the votes received so far (Raft §5.2)."""
     electorate = tuple(voters)
     if not electorate:
         return VoteResult.WON
@@ -52,7 +55,7 @@ def joint_committed(incoming: Iterable[int], outgoing: Iterable[int], matched: M
 
 
 def joint_vote(incoming: Iterable[int], outgoing: Iterable[int], votes: Mapping[int, bool]) -> VoteResult:
-    """Return how the election stands: won when both majorities are, lost when either is. Source: thesis §4.3."""
+    """Return the state of a joint vote, which is won if both majorities win and lost if either loses (thesis §4.3)."""
     first, second = majority_vote(incoming, votes), majority_vote(outgoing, votes)
     if first == second:
         return first

@@ -1,18 +1,20 @@
-"""One Raft node as a pure state machine: messages and ticks in, messages and entries out. No I/O, clock or threads.
+"""One Raft node as a pure state machine, without I/O, clocks or threads.
+
+It consumes messages and ticks, and produces messages and log entries.
 
     step(message) ── term rules (Raft §5.1) ──▶ HANDLERS[role][kind] in election.py,
-                                                              follower.py, candidate.py, leader.py
+                                                follower.py, candidate.py, leader.py
 
     from           to             when                                                source
-    FOLLOWER       PRE_CANDIDATE  election time-out                                   thesis §9.6
+    FOLLOWER       PRE_CANDIDATE  the election timeout expires                        thesis §9.6
     PRE_CANDIDATE  CANDIDATE      a majority would vote for it                        thesis §9.6
-    FOLLOWER       CANDIDATE      its leader asks it to (TIMEOUT_NOW)                 thesis §3.10
+    FOLLOWER       CANDIDATE      the leader sends it TIMEOUT_NOW                     thesis §3.10
     CANDIDATE      LEADER         a majority voted for it                             Raft §5.2
-    any            FOLLOWER       a higher term, or a leader of its own term          Raft §5.1, §5.2
-    LEADER         FOLLOWER       no majority heard from for an election time-out     thesis §6.2
+    any            FOLLOWER       it sees a higher term, or the leader of its term    Raft §5.1, §5.2
+    LEADER         FOLLOWER       no majority responds for an election timeout        thesis §6.2
 
-Time is counted in ticks; the caller says what a tick is. The random part of the election time-out comes from
-the generator it is given, so that a run replays exactly.
+Time is measured in ticks, whose length is up to the caller. The election timeout is randomised with a
+generator that the caller supplies, so a run can be replayed exactly.
 """
 
 from __future__ import annotations
@@ -47,8 +49,10 @@ from raftlog.core.types import (
 
 Handler = Callable[["Raft", Message], None]
 HANDLERS: Final[dict[Role, dict[Kind, Handler]]] = {role: {} for role in Role}
-"""What each role does with each message; a kind that is not there is ignored. Filled by election.py for every
-role, and by the three role modules."""
+"""The handler for each role and message kind. A message that has no handler is ignored.
+
+election.py registers the handlers that all roles share, and the three role modules register the rest.
+"""
 
 _DURABLE_FIRST: Final = frozenset((Kind.APPEND_REPLY, Kind.VOTE_REPLY, Kind.PRE_VOTE_REPLY))
 _VOTE_KINDS: Final = frozenset((Kind.VOTE, Kind.PRE_VOTE))
@@ -56,7 +60,7 @@ _FROM_LEADER: Final = frozenset((Kind.APPEND, Kind.HEARTBEAT, Kind.SNAPSHOT))
 
 
 class Raft:
-    """One node. Fields named as in Raft figure 2; the caller drives it through RawNode and reads nothing else."""
+    """The state of one node, which follows Raft figure 2. Callers use it only through RawNode."""
 
     def __init__(self, settings: Settings) -> None:
         hard, membership = settings.storage.initial()
@@ -77,22 +81,22 @@ class Raft:
         self.progress: ProgressMap = {}
         self.config = Configuration()
         self.stores_heard = {self.id: settings.store} if settings.store else {}
-        """The store that each node last spoke from."""
+        """The store id that each node had when it last responded."""
         self.pending_config_index = 0
         self.uncommitted_bytes = 0
         self.reads = PendingReads()
         self.early_reads: list[Message] = []
-        """Reads that came before this leader committed anything in its term (thesis §6.4, step 1)."""
+        """Reads that arrived before this leader committed an entry in its term (thesis §6.4, step 1)."""
         self.read_states: list[ReadState] = []
 
         self.outbox: list[Message] = []
         self.outbox_when_durable: list[Message] = []
-        """Messages that claim something is stored: they leave, or come back to us, only once it is."""
+        """Replies that vouch for stored state. They are sent, or delivered to this node, only once it is durable."""
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
         self.election_timeout = settings.election_ticks
         self.snapshot_wanted = False
-        """A follower needs a newer snapshot than there is; the caller takes one and clears this."""
+        """Whether a follower needs a newer snapshot than the latest one. The caller takes one and clears this."""
         self.counters = Counters()
 
         self.adopt(*self._restored(membership))
@@ -102,17 +106,16 @@ class Raft:
 
     @property
     def soft_state(self) -> SoftState:
-        """Leader and role."""
         return SoftState(self.leader, self.role)
 
     @property
     def hard_state(self) -> HardState:
-        """What must survive a crash."""
+        """The state that must survive a crash."""
         return HardState(self.term, self.vote, self.log.committed)
 
     @property
     def promotable(self) -> bool:
-        """Whether this node may campaign: a voter of the present configuration with no snapshot to store first."""
+        """Whether this node may campaign, which requires it to be a current voter with no pending snapshot."""
         progress = self.progress.get(self.id)
         is_voter = progress is not None and not progress.learner and self.log.pending is None
         return is_voter and self.config.is_member(self.id, self.settings.store)
@@ -120,26 +123,29 @@ class Raft:
     # --- roles --------------------------------------------------------------------------------------------
 
     def become_follower(self, term: int, leader: int) -> None:
-        """Follow leader (or nobody yet) in term. Raft §5.2."""
+        """Become a follower in ``term``. ``leader`` is NOBODY if the leader is not known yet (Raft §5.2)."""
         self._reset(term)
         self.role = Role.FOLLOWER
         self.leader = leader
 
     def become_pre_candidate(self) -> None:
-        """Ask whether an election could be won, without disturbing term or vote. Thesis §9.6."""
+        """Become a pre-candidate, which leaves the term and the vote unchanged (thesis §9.6)."""
         self.votes = {}
         self.leader = NOBODY
         self.role = Role.PRE_CANDIDATE
 
     def become_candidate(self) -> None:
-        """Enter the next term and vote for oneself. Raft §5.2."""
+        """Increment the term and vote for this node (Raft §5.2)."""
         self._reset(self.term + 1)
         self.vote = self.id
         self.role = Role.CANDIDATE
 
     def become_leader(self) -> None:
-        """Lead this term, and say so with an empty entry: only it can commit what earlier terms left (Raft
-        §5.4.2, §8)."""
+        """Become the leader of the current term, and append an empty entry.
+
+        Entries from earlier terms can be committed only by committing an entry from this term (Raft §5.4.2,
+        §8).
+        """
         self._reset(self.term)
         self.leader = self.id
         self.role = Role.LEADER
@@ -147,8 +153,8 @@ class Raft:
         own = self.progress[self.id]
         own.replicate()
         own.active = True
-        # A change in the log's uncommitted tail may be one; until the tail is applied no other is taken
-        # (thesis §4.1).
+        # The uncommitted tail of the log may contain a membership change, so no new one is accepted until the
+        # tail has been applied (thesis §4.1).
         self.pending_config_index = self.log.last_index
         self.append_entries([Entry(0, 0)])
 
@@ -162,7 +168,7 @@ class Raft:
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
         ticks = self.settings.election_ticks
-        self.election_timeout = ticks + self.settings.rng.randrange(ticks)  # Raft §5.2: randomised time-outs
+        self.election_timeout = ticks + self.settings.rng.randrange(ticks)  # Raft §5.2: randomised timeouts
         self.pending_config_index = 0
         self.uncommitted_bytes = 0
         self.reads = PendingReads()
@@ -180,7 +186,7 @@ class Raft:
     # --- time ---------------------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """Let one tick pass."""
+        """Advance the logical clock by one tick."""
         self.election_elapsed += 1
         if self.role != Role.LEADER:
             if self.promotable and self.election_elapsed >= self.election_timeout:
@@ -192,7 +198,7 @@ class Raft:
             self.election_elapsed = 0
             if self.settings.check_quorum:
                 self.step(Message(Kind.CHECK_QUORUM, sender=self.id))
-            self.transferee = NOBODY  # thesis §3.10: a transfer has an election time-out to succeed
+            self.transferee = NOBODY  # A transfer is abandoned after an election timeout (thesis §3.10).
         if self.role == Role.LEADER and self.heartbeat_elapsed >= self.settings.heartbeat_ticks:
             self.heartbeat_elapsed = 0
             self.step(Message(Kind.BEAT, sender=self.id))
@@ -200,7 +206,7 @@ class Raft:
     # --- messages in --------------------------------------------------------------------------------------
 
     def step(self, message: Message) -> None:
-        """Take one message. Raises ProposalDropped for a proposal that cannot be taken now."""
+        """Process one message. Raises ProposalDropped for a proposal that cannot be accepted now."""
         if message.term > self.term:
             if not self._enter_term_of(message):
                 return
@@ -212,28 +218,33 @@ class Raft:
             handler(self, message)
 
     def _enter_term_of(self, message: Message) -> bool:
-        """Follow into a higher term (Raft §5.1); return False when the message is to be ignored altogether."""
+        """Handle a message from a higher term, normally by becoming a follower in that term (Raft §5.1).
+
+        Return False if the message must be ignored.
+        """
         kind = message.kind
         if kind in _VOTE_KINDS and self.in_lease and message.context != FORCE:
             return False
         if kind == Kind.PRE_VOTE or (kind == Kind.PRE_VOTE_REPLY and not message.reject):
-            return True  # these speak of a term that has not begun
+            return True  # These messages refer to a term that has not begun.
         self.become_follower(message.term, message.sender if kind in _FROM_LEADER else NOBODY)
         return True
 
     @property
     def in_lease(self) -> bool:
-        """Whether a leader was heard within the shortest election time-out; then no one else is voted for
-        (thesis §4.2.3)."""
+        """Whether this node has heard from a leader within the minimum election timeout.
+
+        While that lease holds, vote requests for a higher term are ignored (thesis §4.2.3).
+        """
         heard = self.election_elapsed < self.settings.election_ticks
         return self.settings.check_quorum and self.leader != NOBODY and heard
 
     def _answer_the_past(self, message: Message) -> None:
-        """Tell a node of an older term that it is over, where it would not find out by itself."""
+        """Reply to a message from an older term, if its sender would not otherwise learn the current term."""
         kind = message.kind
         if kind in (Kind.APPEND, Kind.HEARTBEAT) and (self.settings.check_quorum or self.settings.pre_vote):
-            # A leader that we ignored while partitioned must learn our term, or we could never rejoin it
-            # (thesis §9.6).
+            # This node's term may have risen during a partition. Unless the leader learns that term, this
+            # node would keep ignoring it and could never rejoin (thesis §9.6).
             self.send(Message(Kind.APPEND_REPLY, to=message.sender))
         elif kind == Kind.PRE_VOTE:
             self.send(Message(Kind.PRE_VOTE_REPLY, to=message.sender, term=self.term, reject=True))
@@ -241,7 +252,7 @@ class Raft:
     # --- messages out -------------------------------------------------------------------------------------
 
     def send(self, message: Message) -> None:
-        """Queue a message, stamped with our id and, where it has none, our term."""
+        """Queue a message, filling in this node's id and term if they are unset. Forwarded requests carry no term."""
         message.sender = message.sender or self.id
         if not message.term and message.kind not in (Kind.PROPOSE, Kind.READ_INDEX):
             message.term = self.term
@@ -251,7 +262,10 @@ class Raft:
             self.outbox.append(message)
 
     def append_entries(self, entries: list[Entry]) -> None:
-        """Give entries of our own their places. Raises ProposalDropped when too much waits to be committed."""
+        """Assign a term and an index to each new entry, and append them to the leader's log.
+
+        Raises ProposalDropped if they would exceed the limit on uncommitted bytes.
+        """
         size = data_bytes(entries)
         bound = self.settings.uncommitted_bytes_max
         if bound and size and self.uncommitted_bytes and self.uncommitted_bytes + size > bound:
@@ -262,12 +276,12 @@ class Raft:
             index += 1
             entry.term, entry.index, entry.record = self.term, index, b""
         self.log.append(entries)
-        # Our own acknowledgement takes the same way as a follower's: it counts once the entries are on disk.
+        # The leader acknowledges its own entries as a follower does, so they count only once they are on
+        # disk.
         self.send(Message(Kind.APPEND_REPLY, to=self.id, index=index))
 
     def send_append(self, node: int, *, even_empty: bool) -> bool:
-        """Send a follower what comes next, or a snapshot where the log no longer reaches; return whether
-        anything went."""
+        """Send a follower its next entries, or a snapshot if they were compacted. Return whether anything was sent."""
         progress = self.progress[node]
         if progress.is_paused or (not even_empty and progress.next > self.log.last_index):
             return False
@@ -298,13 +312,14 @@ class Raft:
         return True
 
     def _send_snapshot(self, node: int, progress: Progress) -> bool:
-        """Raft §7. A node that is not heard from is not sent one: it is large and would be wasted."""
+        """Send the latest snapshot (Raft §7). An inactive follower gets none, because the transfer would be wasted."""
         point = self.log.latest_snapshot() if progress.active else None
         if point is None:
             return False
         members = Configuration.of(point.membership)
         if node not in members.nodes or not members.is_member(node, self.config.stores.get(node, "")):
-            self.snapshot_wanted = True  # it joined later: a snapshot that does not know it would be refused
+            # The node joined after the snapshot was taken, and would reject a snapshot that does not list it.
+            self.snapshot_wanted = True
             return False
         progress.await_snapshot(point.index)
         self.send(Message(Kind.SNAPSHOT, to=node, snapshot=point))
@@ -312,7 +327,7 @@ class Raft:
         return True
 
     def broadcast_append(self) -> None:
-        """Send every follower what comes next."""
+        """Send every follower its next entries, or an empty append if there are none."""
         for node in sorted(self.progress):
             if node != self.id:
                 self.send_append(node, even_empty=True)
@@ -320,14 +335,22 @@ class Raft:
     # --- commitment ---------------------------------------------------------------------------------------
 
     def advance_commit(self) -> bool:
-        """Commit what a quorum has stored, if it is of this term; return whether that is more than before.
-        Raft §5.3, §5.4.2."""
+        """Commit the highest index that a quorum has stored, if its entry is from this term (Raft §5.3, §5.4.2).
+
+        Return whether the commit index advanced.
+        """
         matched = {node: progress.match for node, progress in self.progress.items()}
         return self.log.try_commit(self.config.committed(matched), self.term)
 
     def applied_to(self, index: int, size: int) -> None:
-        """Note that the caller applied up to index, size payload bytes; end a joint configuration that ends
-        by itself."""
+        """Record that the caller has applied the log up to ``index``.
+
+        If that includes the entry that entered a joint configuration with ``auto_leave``, the leader proposes
+        to leave it.
+
+        Args:
+            size: The payload bytes of the newly applied entries.
+        """
         before = self.log.applied
         self.log.applied_to(max(index, before))
         self.uncommitted_bytes = max(0, self.uncommitted_bytes - size)
@@ -341,7 +364,7 @@ class Raft:
     # --- membership ---------------------------------------------------------------------------------------
 
     def apply_change(self, change: ConfigChange) -> Membership:
-        """Put a committed change into force; return the membership that results. Raises MembershipError."""
+        """Apply a committed membership change, and return the new membership. Raises MembershipError."""
         changer = Changer(
             self.config,
             self.progress,
@@ -359,13 +382,18 @@ class Raft:
         return self.config.stored()
 
     def adopt(self, config: Configuration, progress: ProgressMap) -> None:
-        """Put a configuration into force and, as leader, act on it: commit, step down, or send to who is new."""
+        """Switch to a configuration.
+
+        A leader steps down if it is no longer a voter. Otherwise it commits what the new quorum has stored,
+        and starts to replicate to new members.
+        """
         self.config, self.progress = config, progress
         own = progress.get(self.id)
         if self.role != Role.LEADER:
             return
         if own is None or own.learner:
-            # Thesis §4.2.2: a leader that is no member leads until its removal is committed, which it now is.
+            # A removed leader keeps leading until its removal is committed, which has now happened (thesis
+            # §4.2.2).
             self.become_follower(self.term, NOBODY)
             return
         if not config.voters:
@@ -391,14 +419,19 @@ class Raft:
         return config, progress
 
     def restore(self, point: SnapshotPoint) -> bool:
-        """Take a snapshot in place of the log; return False when the log already reaches it (Raft §7)."""
+        """Replace the log with a snapshot (Raft §7), and return whether that was done.
+
+        The snapshot is not used if the log already contains its last entry, if this node is not a follower,
+        or if the snapshot does not list this node as a member.
+        """
         if point.index <= self.log.committed or self.role != Role.FOLLOWER:
             return False
         members = Configuration.of(point.membership)
         if self.id not in members.nodes or not members.is_member(self.id, self.settings.store):
             return False
         if self.log.matches(point.index, point.term):
-            self.log.commit_to(point.index)  # the same entries are already here: keep those behind them
+            # The log already contains the snapshot's entries, so the entries after them are kept.
+            self.log.commit_to(point.index)
             return False
         self.log.restore(point)
         self.adopt(*self._restored(point.membership))

@@ -1,13 +1,17 @@
-"""The interface of the core: step, tick, propose; then ready, do what it says, advance.
+"""The public interface of the Raft core.
 
-while node.has_ready():
-    ready = node.ready()      # what to store, send and apply, in the order that Ready's docstring states
-    ...                       # new messages may be stepped in meanwhile; ready() may not be called again,
-                              # but take_heartbeats() may
-    node.advance(ready)
+The caller feeds a node with ``step``, ``tick`` and ``propose``, and then processes its output:
 
-Callers use RawNode, and the values of types.py, config_change.py, settings.py and storage.py. The modules behind it
-are imported by the core alone (a contract of import-linter in pyproject.toml).
+    while node.has_ready():
+        ready = node.ready()
+        ...  # Store, send and apply, in the order that Ready's docstring gives.
+        node.advance(ready)
+
+Between ``ready()`` and ``advance()``, the caller may step new messages and call ``take_heartbeats()``, but it
+must not call ``ready()`` again.
+
+Callers use RawNode and the types in types.py, config_change.py, settings.py and storage.py. The other modules
+are private to the core, which an import-linter contract in pyproject.toml enforces.
 """
 
 from __future__ import annotations
@@ -33,20 +37,20 @@ from raftlog.core.types import (
 )
 
 LOCAL = frozenset(kind for kind in Kind if kind < Kind.LOCAL_LAST)
-_LEADER = Role.LEADER  # an enum's member takes longer to look up than all else that `leads` does
+_LEADER = Role.LEADER  # Looking up an enum member takes longer than everything else that `leads` does.
 _LEADS = frozenset((Kind.APPEND, Kind.HEARTBEAT, Kind.SNAPSHOT))
 _ANSWERS = frozenset((Kind.APPEND_REPLY, Kind.HEARTBEAT_REPLY, Kind.VOTE_REPLY, Kind.PRE_VOTE_REPLY))
 _HEARTBEATS = frozenset((Kind.HEARTBEAT, Kind.HEARTBEAT_REPLY))
 _DISK_PATIENCE = 5
-"""For so many election timeouts a node whose disk does not answer still counts as alive."""
+"""The number of election timeouts for which heartbeats continue while a Ready is waiting for the disk."""
 
 
 class UnknownPeer(Exception):
-    """An answer from a node that is not, or no longer, a member, or has lost its disk; it is ignored."""
+    """A reply was ignored because its sender is not a member, or has lost its data directory."""
 
 
 class RawNode:
-    """One node, driven by hand. Not thread-safe."""
+    """One Raft node, which the caller drives explicitly. Not thread-safe."""
 
     def __init__(self, settings: Settings) -> None:
         self._raft = Raft(settings)
@@ -59,32 +63,29 @@ class RawNode:
 
     @property
     def id(self) -> int:
-        """This node's id."""
         return self._raft.id
 
     @property
     def role(self) -> Role:
-        """What this node is in its term."""
         return self._raft.role
 
     @property
     def leads(self) -> bool:
-        """Whether this node believes that it leads; only a quorum can confirm it (see read_index)."""
+        """Whether this node believes that it is the leader. Only a quorum can confirm that (see ``read_index``)."""
         return self._raft.role is _LEADER
 
     @property
     def leader(self) -> int:
-        """The leader of this term, NOBODY while none is known."""
+        """The leader of the current term, or NOBODY if it is unknown."""
         return self._raft.leader
 
     @property
     def term(self) -> int:
-        """The present term."""
         return self._raft.term
 
     @property
     def hard_state(self) -> HardState:
-        """What must survive a crash, as of now."""
+        """The current value of the state that must survive a crash."""
         return self._raft.hard_state
 
     @property
@@ -99,55 +100,61 @@ class RawNode:
 
     @property
     def last_index(self) -> int:
-        """The last index of the log, stored or not."""
+        """The last index of the log, including entries that are not yet stored."""
         return self._raft.log.last_index
 
     @property
     def membership(self) -> Membership:
-        """The configuration in force. O(members)."""
+        """The active configuration. O(members)."""
         return self._raft.config.stored()
 
     @property
     def counters(self) -> Counters:
-        """What happened since the node was made, for metrics."""
+        """Event counts since the node was created, for metrics."""
         return self._raft.counters
 
     @property
     def snapshot_wanted(self) -> bool:
-        """Whether a follower needs a newer snapshot than storage has; until snapshot_started() is called."""
+        """Whether a follower needs a newer snapshot than storage has. ``snapshot_started()`` clears it."""
         return self._raft.snapshot_wanted
 
     def progress(self) -> Mapping[int, ProgressView]:
-        """Return how far each member is, this node included, by id; a live view, meaningful on a leader only."""
+        """Return a live view of each member's progress by id, including this node's.
+
+        The values are meaningful only on the leader.
+        """
         return MappingProxyType(self._raft.progress)
 
     def entries(self, low: int, high: int) -> Sequence[Entry]:
-        """Return the entries in [low, high), stored or not. Raises LogCompacted when low is gone."""
+        """Return the entries in [low, high), including unstored ones. Raises LogCompacted if ``low`` was compacted."""
         return self._raft.log.entries(low, high)
 
     def term_at(self, index: int) -> int:
-        """Return the term of the entry at index, 0 where the log does not know it."""
+        """Return the term of the entry at ``index``, or 0 if it is unknown."""
         return self._raft.log.term_or_zero(index)
 
     # --- input --------------------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """Let one tick pass."""
+        """Advance the logical clock by one tick."""
         self._ticks_since_ready += 1
         self._raft.tick()
 
     def step(self, message: Message) -> None:
-        """Take a message from a peer.
+        """Process a message from a peer. If one of the following is raised, nothing has changed.
 
-        Raises UnknownPeer or ValueError for one that can't be taken, ProposalDropped for a forwarded proposal that
-        is not taken; nothing has then changed.
+        Raises:
+            UnknownPeer: The message is a reply from a node that is not a member.
+            ValueError: The message is of a kind that peers must not send.
+            ProposalDropped: The message is a forwarded proposal that cannot be accepted.
         """
         if message.kind in LOCAL:
             raise ValueError(f"{message.kind.name} is a local message and cannot come from a peer")
         raft = self._raft
         if message.kind in _ANSWERS:
-            # What is asked is answered whoever asks, since this node's configuration may be an old one. What counts
-            # towards a majority counts only from a member with the store that the configuration names.
+            # Requests are answered whoever sends them, because this node's configuration may be out of date.
+            # Replies count towards a quorum, so they are accepted only from a member whose store matches the
+            # configuration.
             if message.sender not in raft.progress or not raft.config.is_member(
                 message.sender, message.store
             ):
@@ -161,25 +168,25 @@ class RawNode:
         self._raft.step(Message(Kind.CAMPAIGN, sender=self._raft.id))
 
     def propose(self, *data: bytes) -> list[Entry]:
-        """Propose commands, in order; return their entries, which have a place once this node leads.
+        """Propose commands in order, and return their entries. On the leader, the entries get a term and an index.
 
-        Raises ProposalDropped; then none was taken.
+        Raises ProposalDropped, in which case none of them was accepted.
         """
         entries = [Entry(0, 0, command) for command in data]
         self.propose_entries(entries)
         return entries
 
     def propose_entries(self, entries: list[Entry]) -> None:
-        """Propose entries of any kind, in order. On a leader each is given its term and index in place.
+        """Propose entries of any kind in order. On the leader, each entry's term and index are set in place.
 
-        Raises ProposalDropped; then none was taken.
+        Raises ProposalDropped, in which case none of them was accepted.
         """
         self._raft.step(Message(Kind.PROPOSE, sender=self._raft.id, entries=entries))
 
     def propose_change(self, change: ConfigChange) -> Entry:
-        """Propose a membership change; return its entry. One that is not allowed now becomes an empty entry.
+        """Propose a membership change, and return its entry. Raises ProposalDropped if it was not accepted.
 
-        Raises ProposalDropped; then it was not taken.
+        A change that is not allowed at this time is replaced by an empty entry.
         """
         kind = EntryKind.CONFIG_JOINT if change.enters_joint or change.leaves_joint else EntryKind.CONFIG
         entry = Entry(0, 0, change.encode(), kind)
@@ -187,40 +194,46 @@ class RawNode:
         return entry
 
     def apply_change(self, change: ConfigChange) -> Membership:
-        """Put a committed change into force; return the membership that results.
+        """Apply a committed membership change, and return the new membership.
 
-        Call it for each CONFIG entry while applying a Ready. Raises MembershipError; then nothing has changed.
+        Call this for each CONFIG or CONFIG_JOINT entry while applying a Ready. Raises MembershipError, in
+        which case nothing has changed.
         """
         return self._raft.apply_change(change)
 
     def read_index(self, context: bytes) -> None:
-        """Ask for a linearizable read; a ReadState with this context follows, or none if leadership is lost."""
+        """Request a linearizable read.
+
+        A later Ready contains a ReadState with this context, unless the request is lost or the leader
+        changes.
+        """
         self._raft.step(Message(Kind.READ_INDEX, sender=self._raft.id, context=context))
 
     def transfer(self, node: int) -> None:
-        """Ask for node to become leader."""
+        """Request a leadership transfer to ``node``."""
         self._raft.step(Message(Kind.TRANSFER, sender=node))
 
     def report_unreachable(self, node: int) -> None:
-        """Say that a message to node was lost."""
+        """Report that a message to ``node`` was lost."""
         self._raft.step(Message(Kind.UNREACHABLE, sender=node))
 
     def report_snapshot(self, node: int, *, sent: bool) -> None:
-        """Say that a snapshot to node has been sent, or could not be."""
+        """Report whether a snapshot was sent to ``node`` successfully."""
         self._raft.step(Message(Kind.SNAPSHOT_STATUS, sender=node, reject=not sent))
 
     def snapshot_started(self) -> None:
-        """Say that a snapshot of what is applied now is being taken; snapshot_wanted becomes false."""
+        """Report that a snapshot of the applied state is being taken, which clears ``snapshot_wanted``."""
         self._raft.snapshot_wanted = False
 
     def pause_applying(self, *, paused: bool) -> None:
-        """Have Ready hand out no committed entries for now, or again. All else goes on."""
+        """Pause or resume the delivery of committed entries in Ready. Everything else continues."""
         self._raft.log.paused = paused
 
     def may_reach(self, message: Message, store: str) -> bool:
-        """Whether a message of this node's may go to its receiver, whose data folder has the id store.
+        """Return whether an outgoing message may be sent to a recipient whose data directory has the id ``store``.
 
-        What a leader knows of a member's log is wrong for an emptied disk: that one would take it for damage.
+        The leader's record of a member's log is wrong once that member's disk has been wiped. The member
+        would mistake the leader's messages for evidence that its log is corrupt.
         """
         raft = self._raft
         return message.kind not in _LEADS or (
@@ -230,7 +243,7 @@ class RawNode:
     # --- output -------------------------------------------------------------------------------------------
 
     def has_ready(self) -> bool:
-        """Whether ready() has anything to say."""
+        """Return whether ``ready()`` has any work for the caller."""
         raft = self._raft
         return bool(
             raft.outbox
@@ -243,7 +256,10 @@ class RawNode:
         )
 
     def _state_changed(self) -> bool:
-        """Whether soft or hard state differ from what the last Ready said; field by field, for it is asked often."""
+        """Return whether the soft or hard state has changed since the last Ready.
+
+        This is called often, so it compares the fields without building new state objects.
+        """
         raft, soft, hard = self._raft, self._soft, self._hard
         return (
             raft.log.committed != hard.commit
@@ -254,7 +270,7 @@ class RawNode:
         )
 
     def ready(self) -> Ready:
-        """Return what is to be done; call advance once it is."""
+        """Return the work that the caller must do. Call ``advance`` when it is done."""
         raft = self._raft
         log, before = raft.log, self._hard
         soft = hard = None
@@ -274,10 +290,11 @@ class RawNode:
         return ready
 
     def take_heartbeats(self) -> list[Message]:
-        """Return the heartbeats and answers to them that may leave while a Ready is still being stored.
+        """Remove and return the queued heartbeats and heartbeat replies, which may be sent while a Ready is stored.
 
-        They promise nothing about the disk, and without them one slow sync would cost an election. A node whose disk
-        hangs falls silent after _DISK_PATIENCE, and is replaced. Source: etcd's raft, AsyncStorageWrites.
+        They make no claim about the disk, and without them one slow sync would cause an election. If the disk
+        hangs, nothing is returned after _DISK_PATIENCE election timeouts, so that another leader is elected.
+        Source: etcd's raft, AsyncStorageWrites.
         """
         raft = self._raft
         if self._ticks_since_ready > _DISK_PATIENCE * raft.settings.election_ticks:
@@ -288,7 +305,7 @@ class RawNode:
         return taken
 
     def advance(self, ready: Ready) -> None:
-        """Say that all of a Ready has been done."""
+        """Report that all the work in a Ready has been done."""
         raft = self._raft
         if ready.entries:
             raft.log.stable_to(ready.entries[-1].index, ready.entries[-1].term)
@@ -303,6 +320,8 @@ class RawNode:
 
 
 def needs_sync(now: HardState, before: HardState, entries: list[Entry]) -> bool:
-    """Whether the disk must be synced before messages leave; a commit index alone can be found out again
-    (Raft figure 2)."""
+    """Return whether the disk must be synced before messages are sent.
+
+    A change of only the commit index needs no sync, because it can be learned again (Raft figure 2).
+    """
     return bool(entries) or now.vote != before.vote or now.term != before.term

@@ -1,8 +1,8 @@
-"""ReadIndex: linearizable reads without a log entry.
+"""ReadIndex: linearizable reads that do not write a log entry.
 
-A leader notes its commit index, proves by one round of heartbeats that it still leads, and only then lets the
-read go on once that index is applied. Reads that arrive together share rounds: proof of a later one proves
-all earlier ones. Source: thesis §6.4.
+The leader records its commit index, and confirms with one round of heartbeats that it is still the leader.
+The read can be served once that index has been applied. Concurrent reads share rounds, because confirming a
+read also confirms all earlier ones. Each read takes amortised O(1) time here. Source: thesis §6.4.
 """
 
 from __future__ import annotations
@@ -15,7 +15,13 @@ from raftlog.core.types import Message
 
 @dataclass(slots=True)
 class PendingRead:
-    """A read that waits for its round. index: the commit index when it came. acks: who has answered the round."""
+    """A read that is waiting for a quorum to acknowledge its round of heartbeats.
+
+    Attributes:
+        index: The commit index when the read was queued.
+        round: The context that identifies the round in heartbeats and their replies.
+        acks: The nodes that have acknowledged the round.
+    """
 
     request: Message
     index: int
@@ -31,14 +37,14 @@ class PendingReads:
         self._by_round: dict[bytes, PendingRead] = {}
 
     def add(self, request: Message, index: int, round_mark: bytes, leader: int) -> None:
-        """Queue a read; the leader itself counts as the first to answer its round."""
+        """Queue a read. The leader counts as the first node to acknowledge its round."""
         if round_mark not in self._by_round:
             read = PendingRead(request, index, round_mark, {leader: True})
             self._queue.append(read)
             self._by_round[round_mark] = read
 
     def ack(self, node: int, round_mark: bytes) -> dict[int, bool]:
-        """Note that node answered a round; return everyone who has, or {} for a round that is not waiting."""
+        """Record a node's acknowledgement, and return all of the round's. Return {} if the round is not pending."""
         read = self._by_round.get(round_mark)
         if read is None:
             return {}
@@ -46,7 +52,7 @@ class PendingReads:
         return read.acks
 
     def release(self, round_mark: bytes) -> list[PendingRead]:
-        """Return the read of a proven round and all before it, and forget them."""
+        """Remove and return the read of a confirmed round, together with all earlier reads."""
         released: list[PendingRead] = []
         if round_mark in self._by_round:
             while self._queue:
@@ -59,7 +65,7 @@ class PendingReads:
 
     @property
     def last_round(self) -> bytes:
-        """The mark that a heartbeat carries so that its answer proves the newest round; empty when none waits."""
+        """The context of the newest pending round, which heartbeats carry. It is empty if no read is pending."""
         return self._queue[-1].round if self._queue else b""
 
     def __len__(self) -> int:

@@ -1,4 +1,4 @@
-"""What a node is told at birth, and what it counts."""
+"""The settings of a Raft node, and its event counters."""
 
 from __future__ import annotations
 
@@ -10,13 +10,18 @@ from raftlog.core.storage import NO_LIMIT, Storage
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What one node is told at birth.
+    """The settings with which a node is created.
 
-    election_ticks: no word from a leader for election_ticks to 2 × election_ticks − 1 ticks starts an
-    election. append_bytes_max: payload of one APPEND. inflight_max, inflight_bytes_max: unanswered APPENDs to
-    one follower. uncommitted_bytes_max: payload that a leader takes before it is committed; more is dropped
-    (0: no bound). applied: the last index the caller has already applied. store: the id of this node's data folder, ""
-    where members are not told apart by it.
+    Attributes:
+        election_ticks: A follower starts an election after hearing nothing from a leader for a random time
+            between election_ticks and 2 × election_ticks − 1 ticks.
+        append_bytes_max: The limit on the payload of one APPEND.
+        inflight_max: The limit on the number of unacknowledged APPENDs to one follower.
+        inflight_bytes_max: The limit on their total payload, or 0 for no limit.
+        uncommitted_bytes_max: The limit on the leader's uncommitted payload, or 0 for no limit. Further
+            proposals are dropped.
+        applied: The last index that the caller has already applied.
+        store: The id of this node's data directory, or "" if members are not identified by it.
     """
 
     node: int
@@ -34,13 +39,15 @@ class Settings:
     applied: int = 0
     store: str = ""
     eager_commit: bool = True
-    """Whether followers are told of each commit at once, or with the next append or heartbeat: half the
-    messages."""
+    """Whether the leader sends each new commit index to the followers at once.
+
+    Otherwise they learn it from the next append or heartbeat, which halves the number of messages.
+    """
 
 
 @dataclass(slots=True)
 class Counters:
-    """What happened since the node was made; for metrics, never for decisions."""
+    """Event counts since the node was created. They are used only for metrics."""
 
     elections: int = 0
     appends_sent: int = 0

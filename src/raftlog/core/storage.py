@@ -1,4 +1,4 @@
-"""What the core reads back of what its caller has stored, and the simplest thing that can be asked."""
+"""The interface through which the core reads the stored log, and an in-memory implementation of it."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ from typing import Final, Protocol
 from raftlog.core.types import Entry, HardState, LogCompacted, Membership, SnapshotPoint
 
 NO_LIMIT: Final = 1 << 62
-"""Bytes that no log holds."""
+"""A byte limit that is larger than any log."""
 
 
 class Storage(Protocol):
-    """The stored part of the log. Called synchronously by the core: answers come from memory or one short read."""
+    """The stored part of the log.
+
+    The core calls it synchronously, so each method must answer from memory or with one short read.
+    """
 
     def initial(self) -> tuple[HardState, Membership]:
         """Return the hard state and the membership as of the last snapshot."""
@@ -25,15 +28,18 @@ class Storage(Protocol):
 
     @property
     def last_index(self) -> int:
-        """The last index stored; first_index − 1 when there is no entry."""
+        """The last stored index, or first_index − 1 if there are no entries."""
         ...
 
     def term(self, index: int) -> int:
-        """Return the term of the entry at index; also of first_index − 1. Raises LogCompacted below that."""
+        """Return the term of the entry at ``index``. Raises LogCompacted if ``index`` is below first_index − 1."""
         ...
 
     def entries(self, low: int, high: int, bytes_max: int) -> Sequence[Entry]:
-        """Return the entries in [low, high) that fit bytes_max, at least one. Raises LogCompacted when gone."""
+        """Return the entries in [low, high) that fit in ``bytes_max``, but at least one.
+
+        Raises LogCompacted if ``low`` was compacted.
+        """
         ...
 
     def snapshot(self) -> SnapshotPoint | None:
@@ -47,7 +53,10 @@ def data_bytes(entries: Sequence[Entry]) -> int:
 
 
 def limit_bytes(entries: Sequence[Entry], bytes_max: int) -> Sequence[Entry]:
-    """Return the longest prefix whose data fits bytes_max; at least one entry, so that a large one still moves."""
+    """Return the longest prefix whose data fits in ``bytes_max``.
+
+    The first entry is always included, so that an oversized entry cannot block progress.
+    """
     if len(entries) == 1:
         return entries
     size = 0
@@ -59,7 +68,7 @@ def limit_bytes(entries: Sequence[Entry], bytes_max: int) -> Sequence[Entry]:
 
 
 class MemoryStorage:
-    """A log in memory: for the simulator, for tests, and as the model that the WAL's storage is held to."""
+    """An in-memory log, for the simulator and for tests. It is also the reference model for the WAL's storage."""
 
     def __init__(self) -> None:
         self.hard = HardState()
@@ -68,21 +77,17 @@ class MemoryStorage:
         self._entries: list[Entry] = []
 
     def initial(self) -> tuple[HardState, Membership]:
-        """Return hard state and membership."""
         return self.hard, self.point.membership
 
     @property
     def first_index(self) -> int:
-        """The first index present."""
         return self._start.index + 1
 
     @property
     def last_index(self) -> int:
-        """The last index present."""
         return self._start.index + len(self._entries)
 
     def term(self, index: int) -> int:
-        """Return the term at index."""
         if index == self._start.index:
             return self._start.term
         if index < self._start.index:
@@ -90,14 +95,12 @@ class MemoryStorage:
         return self._entries[index - self._start.index - 1].term
 
     def entries(self, low: int, high: int, bytes_max: int) -> Sequence[Entry]:
-        """Return [low, high) within bytes_max."""
         if low < self.first_index:
             raise LogCompacted(low)
         start = self._start.index + 1
         return limit_bytes(self._entries[low - start : high - start], bytes_max)
 
     def snapshot(self) -> SnapshotPoint | None:
-        """Return the newest snapshot, or None."""
         return self.point if self.point.index else None
 
     def append(self, entries: Sequence[Entry]) -> None:
@@ -110,12 +113,12 @@ class MemoryStorage:
             self._entries.extend(entries)
 
     def install(self, point: SnapshotPoint) -> None:
-        """Replace the whole log by a snapshot received from a leader."""
+        """Replace the entire log with a snapshot received from the leader."""
         self.point = self._start = point
         self._entries = []
 
     def compact(self, point: SnapshotPoint, *, keep: int = 0) -> None:
-        """Note a snapshot taken here and drop the entries it covers, save the last `keep` of them."""
+        """Record a local snapshot, and drop the entries that it covers except for the last ``keep``."""
         self.point = point
         upto = point.index - keep
         if upto > self._start.index:

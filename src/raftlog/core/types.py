@@ -1,8 +1,10 @@
-"""The words the core speaks: entries, messages, what is kept on disk, what is asked of the caller.
+"""The core's data types: entries, messages, persistent state, and the Ready that lists the caller's work.
 
-Everything here is a value. Indices and terms start at 1; 0 means "none". Node ids are positive integers.
-`Raft §n` in this package is Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm"
-(extended version); `thesis §n` is Ongaro's dissertation, "Consensus: Bridging Theory and Practice".
+Indices and terms start at 1, and 0 means "none". Node ids are positive integers.
+
+In this package, `Raft §n` refers to Ongaro and Ousterhout, "In Search of an Understandable Consensus
+Algorithm" (extended version). `thesis §n` refers to Ongaro's dissertation, "Consensus: Bridging Theory and
+Practice".
 """
 
 from __future__ import annotations
@@ -12,22 +14,23 @@ from enum import IntEnum
 from typing import Final, Protocol
 
 NOBODY: Final = 0
-"""The node id that no node has: no leader, no vote."""
+"""The node id that means "no leader" or "no vote"."""
 
 
 class Role(IntEnum):
-    """What a node is in its term. Raft §5.1; the pre-candidate is thesis §9.6."""
+    """A node's role in its current term (Raft §5.1; thesis §9.6 for the pre-candidate)."""
 
     FOLLOWER = 0
     CANDIDATE = 1
     LEADER = 2
     PRE_CANDIDATE = 3
 
-    __hash__ = int.__hash__  # Enum's own is written in Python, and every message is looked up by it
+    # Enum's own hash is written in Python, which is slow for the handler lookup of every message.
+    __hash__ = int.__hash__
 
 
 class Kind(IntEnum):
-    """What a message asks or answers. Those below LOCAL_LAST never leave their node."""
+    """The type of a message. Kinds below LOCAL_LAST are internal to a node and are never sent to a peer."""
 
     CAMPAIGN = 0
     BEAT = 1
@@ -54,7 +57,7 @@ class Kind(IntEnum):
 
 
 class ProgressState(IntEnum):
-    """How a follower is being sent the log."""
+    """How the leader is replicating to a follower. The states are described in progress.py."""
 
     PROBE = 0
     REPLICATE = 1
@@ -62,31 +65,35 @@ class ProgressState(IntEnum):
 
 
 class ProgressView(Protocol):
-    """One member as its leader sees it, to be read only. Source: Raft figure 2 (nextIndex, matchIndex)."""
+    """A read-only view of the leader's record of one member (Raft figure 2: nextIndex, matchIndex)."""
 
     @property
     def match(self) -> int:
-        """The highest index known to be stored there."""
+        """The highest index that the member is known to have stored."""
 
     @property
     def next(self) -> int:
-        """The next index to be sent there."""
+        """The next index to send to the member."""
 
     @property
     def state(self) -> ProgressState:
-        """How it is being sent the log."""
+        """How the leader is replicating to the member."""
 
     @property
     def learner(self) -> bool:
-        """Whether add it as a learner: it receives the log but does not vote."""
+        """Whether the member is a learner, which receives the log but does not vote."""
 
     @property
     def active(self) -> bool:
-        """Whether it was heard from since the last quorum check."""
+        """Whether the member has responded since the last quorum check."""
 
 
 class EntryKind(IntEnum):
-    """NORMAL carries a command, CONFIG one membership change, CONFIG_JOINT several at once (thesis §4.3)."""
+    """The type of a log entry.
+
+    NORMAL carries a command, and CONFIG carries a simple membership change. CONFIG_JOINT enters or leaves a
+    joint configuration (thesis §4.3).
+    """
 
     NORMAL = 0
     CONFIG = 1
@@ -95,9 +102,10 @@ class EntryKind(IntEnum):
 
 @dataclass(slots=True, unsafe_hash=True)
 class Entry:
-    """One entry of the log. Never changed once it has a place; `record` caches its encoded form.
+    """One log entry. It must not be modified once it has a term and an index. ``record`` caches its encoding.
 
-    Not frozen, because a frozen dataclass takes four times as long to make and a leader makes one per command.
+    The class is not frozen, because a frozen dataclass takes four times as long to create, and the leader
+    creates an entry for every command.
     """
 
     term: int
@@ -109,11 +117,15 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class Membership:
-    """Who votes and who only listens, as it is stored in snapshots.
+    """The cluster's voters and learners, in the form that snapshots store.
 
-    outgoing: the old voters while a joint change is under way (thesis §4.3). learners_next: voters that
-    become learners once it ends. auto_leave: the leader ends it by itself. stores: which data folder each node has,
-    by id; what another one says under that id is not counted. founding: nobody has led yet, see membership.py.
+    Attributes:
+        outgoing: The old voters of a joint configuration (thesis §4.3).
+        learners_next: The voters that become learners when the joint configuration ends.
+        auto_leave: Whether the leader leaves the joint configuration automatically.
+        stores: Pairs of a node id and the id of that node's data directory. Votes and acknowledgements from a
+            node with a different directory are ignored.
+        founding: Whether the cluster's first leader has yet to record the stores (see membership.py).
     """
 
     voters: tuple[int, ...] = ()
@@ -126,13 +138,13 @@ class Membership:
 
     @property
     def nodes(self) -> frozenset[int]:
-        """Every node that is sent the log."""
+        """The ids of all nodes that receive the log."""
         return frozenset(self.voters + self.outgoing + self.learners + self.learners_next)
 
 
 @dataclass(frozen=True, slots=True)
 class SnapshotPoint:
-    """Where a snapshot stands in the log: it replaces every entry up to and including index (Raft §7)."""
+    """A snapshot's position in the log. It replaces every entry up to and including ``index`` (Raft §7)."""
 
     index: int = 0
     term: int = 0
@@ -141,11 +153,15 @@ class SnapshotPoint:
 
 @dataclass(slots=True)
 class Message:
-    """One message between nodes, or from a node to itself.
+    """A message between nodes, or from a node to itself.
 
-    index, log_term: the entry before `entries` (APPEND), the last entry (VOTE), the last matched entry or the
-    refused one (APPEND_REPLY). hint: the follower's best guess of where the logs agree. context: an opaque
-    mark that the answer carries back (ReadIndex rounds; FORCE for an election that its leader asked for).
+    Attributes:
+        index: In APPEND, the index of the entry that precedes ``entries``. In VOTE, the candidate's last
+            index. In APPEND_REPLY, the last matching index, or the ``index`` of the rejected APPEND.
+        log_term: The term of the entry at ``index``. In a rejection, the term of the entry at ``hint``.
+        hint: In a rejection, the last index at which the logs can match.
+        context: Opaque bytes that identify a ReadIndex round and that the reply echoes. In a vote request,
+            FORCE marks a leadership transfer.
     """
 
     kind: Kind
@@ -161,17 +177,16 @@ class Message:
     context: bytes = b""
     snapshot: SnapshotPoint | None = None
     store: str = ""
-    """The data folder of the sender, as the receiver's transport knows it; never on the wire with the message."""
+    """The id of the sender's data directory. The receiving transport sets it; it is not sent with the message."""
 
 
 FORCE: Final = b"transfer"
-"""Context of a vote request that may break a leader's lease, because that leader asked for it (thesis
-§3.10)."""
+"""The context of a vote request in a leadership transfer, which overrides the leader's lease (thesis §3.10)."""
 
 
 @dataclass(frozen=True, slots=True)
 class HardState:
-    """What must be on disk before a message that depends on it is sent (Raft figure 2, persistent state)."""
+    """State that must be on disk before a message that depends on it is sent (Raft figure 2, persistent state)."""
 
     term: int = 0
     vote: int = NOBODY
@@ -180,7 +195,7 @@ class HardState:
 
 @dataclass(frozen=True, slots=True)
 class SoftState:
-    """What a caller likes to know and nobody stores."""
+    """Volatile state that is reported to the caller and never stored."""
 
     leader: int = NOBODY
     role: Role = Role.FOLLOWER
@@ -188,7 +203,7 @@ class SoftState:
 
 @dataclass(frozen=True, slots=True)
 class ReadState:
-    """A read whose mark is `context` may be answered once `index` has been applied (thesis §6.4)."""
+    """Permission to serve the read identified by ``context`` once ``index`` has been applied (thesis §6.4)."""
 
     index: int
     context: bytes
@@ -196,11 +211,15 @@ class ReadState:
 
 @dataclass(slots=True)
 class Ready:
-    """What the caller must do, in this order: save snapshot, entries and hard state (on disk, when
-    must_sync); send
-    messages; apply committed entries; then call advance.
+    """The work that the caller must do, in this order.
 
-    A leader's APPENDs may be sent while the disk works: the leader counts itself only on advance (thesis §10.2.1).
+    1. Save the snapshot, the entries and the hard state, and sync them if ``must_sync`` is set.
+    2. Send the messages.
+    3. Apply the committed entries.
+    4. Call ``advance``.
+
+    A leader may send its APPENDs in parallel with the disk write, because it counts its own copy only in
+    ``advance`` (thesis §10.2.1).
     """
 
     soft: SoftState | None = None
@@ -214,8 +233,12 @@ class Ready:
 
 
 class ProposalDropped(Exception):
-    """The proposal was not taken: no leader, a transfer under way, or too much not yet committed. Nothing happened."""
+    """The proposal was rejected and had no effect.
+
+    Typical causes are that no leader is known, a leadership transfer is in progress, or too much data is
+    uncommitted.
+    """
 
 
 class LogCompacted(Exception):
-    """The entries asked for are covered by a snapshot and no longer in the log."""
+    """The requested entries are covered by a snapshot and are no longer in the log."""
