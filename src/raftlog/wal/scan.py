@@ -1,15 +1,18 @@
-"""Reading one segment back: what is sound, what is a torn tail, and what is damage that must not be papered over.
+"""The format of a WAL segment, and the scan that distinguishes a torn tail from corruption.
 
-    HEADER  then batches:  BATCH number │ a part for each shard that had something to write
-    part:                  SHARD number, unless it is 0 │ ENTRY … │ STATE term, vote, commit
+    segment   HEADER │ batch │ batch │ …
+    batch     BATCH number │ one part for each shard that had something to write
+    part      SHARD number (omitted for shard 0) │ ENTRY … │ STATE term, vote, commit
 
-A batch is what one sync made durable. Each part counts whole or not at all: its STATE ends it. (Were its entries
-kept without its commit index, a node could come back with two membership changes that it does not know to be
-committed, and two majorities need not overlap then. The simulator found that.) A BATCH record is written only
-after the batch before was synced, and nothing is acknowledged before its own sync. Hence:
+A batch is the data that one sync made durable. Each part is atomic: it counts only if its closing STATE
+record is intact. If its entries were kept without its commit index, a node could restart with two membership
+changes that it does not know to be committed, and two majorities would then not have to overlap.
 
-    an unsound record and no later BATCH behind it    the last batch is torn, was never acknowledged, and is cut
-    an unsound record and a later BATCH behind it     that part was synced once: damage, refused
+A BATCH record is written only after the previous batch has been synced, and nothing is acknowledged before
+its own sync. The scan, which is linear in the segment's size, therefore treats an invalid record as follows:
+
+- If no later BATCH record follows it, the last batch is torn. It was never acknowledged, so it is truncated.
+- If a later BATCH record or segment follows it, it had been synced. That is corruption, and recovery fails.
 """
 
 from __future__ import annotations
@@ -34,9 +37,11 @@ _STATE: Final = struct.Struct(">QQQ")
 
 
 class LogHead(NamedTuple):
-    """Where a shard stood when a segment was begun.
+    """A shard's state at the start of a segment.
 
-    reset: index and term of a received snapshot that stands for its entries in all earlier segments, (0, 0) for none.
+    Attributes:
+        reset: The index and term of a received snapshot that replaces the shard's entries in all earlier
+            segments, or (0, 0) if there is none.
     """
 
     hard: HardState
@@ -45,7 +50,12 @@ class LogHead(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """How a segment begins. sequence: its place among segments, from 1. heads: by shard."""
+    """The first record of a segment.
+
+    Attributes:
+        sequence: The segment's sequence number, starting at 1.
+        heads: The state of each shard, indexed by shard number.
+    """
 
     store: UUID
     node: int
@@ -53,15 +63,17 @@ class Header:
     heads: tuple[LogHead, ...]
 
     def encode(self) -> bytes:
-        """Return the header's record."""
         body = _HEADER.pack(_MAGIC, FORMAT, self.store.bytes, self.node, self.sequence)
         heads = (_LOG_HEAD.pack(*astuple(hard), *reset) for hard, reset in self.heads)
         return encode(RecordKind.HEADER, body + b"".join(heads))
 
     @classmethod
     def decode(cls, body: bytes, name: str = "the segment") -> Header:
-        """Return the header in a record's body. Raises VersionError for a newer format, CorruptError for damage."""
-        # Only the magic and the version keep their places in every format.
+        """Decode the body of a HEADER record.
+
+        Raises VersionError for a newer format, or CorruptError if it is invalid.
+        """
+        # Only the magic and the version are at the same offsets in every format.
         if body[:4] == _MAGIC and (version := int.from_bytes(body[4:6])) > FORMAT:
             raise newer_format(name, version, FORMAT)
         rest = body[_HEADER.size :]
@@ -75,7 +87,7 @@ class Header:
 
 
 def encode_shard(number: int) -> bytes:
-    """Return what begins a shard's part of a batch."""
+    """Return the record that begins a shard's part of a batch. Shard 0 has none."""
     return encode(RecordKind.SHARD, _SHARD.pack(number)) if number else b""
 
 
@@ -85,15 +97,18 @@ def encode_batch(number: int) -> bytes:
 
 
 def encode_state(hard: HardState) -> bytes:
-    """Return a hard state's record."""
     return encode(RecordKind.STATE, _STATE.pack(hard.term, hard.vote, hard.commit))
 
 
 @dataclass(slots=True)
 class Segment:
-    """What a scan found. entries, hard: by shard; each entry with the offset of its record.
+    """The result of scanning a segment.
 
-    end: where sound records end. torn: bytes cut off.
+    Attributes:
+        entries: For each shard, its entries and the offsets of their records.
+        hard: The last hard state of each shard.
+        end: The offset at which the last complete part ends.
+        torn: The size of the torn tail after ``end``, in bytes.
     """
 
     header: Header
@@ -105,15 +120,19 @@ class Segment:
 
 
 def scan(data: bytes, name: str, *, last: bool) -> Segment | None:
-    """Read a segment; return None when it is the last one and was torn before its header was synced.
+    """Parse a segment, or return None if it is the newest one and its header was never synced. O(bytes).
 
-    name: for messages. last: whether a torn tail is possible, that is, whether it is the newest segment.
-    Raises CorruptError with the place of the damage. O(bytes).
+    Args:
+        name: The segment's name, for error messages.
+        last: Whether this is the newest segment, which is the only one that can have a torn tail.
+
+    Raises:
+        CorruptError: The segment is corrupt. The message gives the location.
     """
     first = read(data, 0)
     if first is None or first[0] != RecordKind.HEADER:
         if last and not data.strip(b"\0"):
-            return None  # an earlier version gave a segment its name before its header
+            return None  # Older versions gave a segment its final name before they wrote its header.
         raise CorruptError(f"{name}: its header is damaged", hint=_HINT)
     _, body, at = first
     header = Header.decode(data[body:at], name)
@@ -150,7 +169,7 @@ _HINT = (
 
 
 def _later_batch(data: bytes, at: int, after: int) -> int | None:
-    """Return the number of a whole BATCH record behind `at` that is later than `after`, or None."""
+    """Return the number of the first intact BATCH record from offset ``at`` on that exceeds ``after``, or None."""
     magic_at = data.find(_BATCH_MAGIC, at)
     while magic_at >= 0:
         start = magic_at - HEAD.size

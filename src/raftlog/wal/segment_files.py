@@ -1,4 +1,4 @@
-"""The files of the write-ahead log. Every call here may wait for the disk, for a second or more when it is busy."""
+"""File operations for WAL segments. They can block for a second or more when the disk is busy."""
 
 from __future__ import annotations
 
@@ -10,12 +10,16 @@ from typing import Final
 from raftlog.disk import storage_error, sync_folder
 
 GROW_BYTES: Final = 256 << 10
-"""Segments grow in steps: a sync of bytes inside the file need not sync its size as well."""
+"""Segments are preallocated in steps of this size, so that most syncs need not update the file's size."""
 _SMALL_BATCH_BYTES: Final = 32 << 10
 
 
 class SegmentFiles:
-    """Makes segments in a folder and appends to the newest. sync: False only in tests that want to lose messages."""
+    """Creates the segments in a directory and appends to the newest one.
+
+    Args:
+        sync: Whether to sync writes. Only tests that demonstrate data loss turn this off.
+    """
 
     def __init__(self, folder: Path, *, sync: bool) -> None:
         self._folder, self._sync = folder, sync
@@ -23,13 +27,13 @@ class SegmentFiles:
         self._written = self._allocated = 0
 
     def path(self, sequence: int) -> Path:
-        """Return the file of a segment."""
         return self._folder / f"{sequence:016d}.wal"
 
     def create(self, sequence: int, header: bytes) -> None:
         """Close the open segment and open a new one. Raises StorageError.
 
-        It gets its name only once its header is durable: that of many shards spans several sectors, and could be torn.
+        The file is renamed into place only after its header is durable. With many shards, the header spans
+        several sectors and could otherwise be torn.
         """
         try:
             self.close()
@@ -44,11 +48,11 @@ class SegmentFiles:
             if self._sync:
                 sync_folder(self._folder)
         except OSError as error:
-            self.close()  # nothing may be acknowledged from a file that has no name
+            self.close()  # Nothing may be acknowledged from a file that recovery would not find.
             raise storage_error("cannot create a log segment", error) from error
 
     def append(self, data: bytes) -> None:
-        """Write to the open segment, durably. Raises StorageError."""
+        """Append to the open segment and sync it. Raises StorageError."""
         try:
             while self._written + len(data) > self._allocated:
                 self._grow(with_zeros=len(data) < _SMALL_BATCH_BYTES)
@@ -63,10 +67,11 @@ class SegmentFiles:
             raise storage_error("cannot write the log", error) from error
 
     def _grow(self, *, with_zeros: bool) -> None:
-        """Reserve more of the open segment.
+        """Preallocate more space for the open segment.
 
-        The first write to a block that is only reserved changes metadata, which its sync must then write as well.
-        Writing zeros does that for all blocks at once; for large batches it would only double the bytes.
+        The first write to a preallocated block changes file metadata, which the sync must then write too.
+        Filling the space with zeros pays that cost once for all of its blocks. For large batches, it would
+        only double the bytes written.
         """
         os.posix_fallocate(self._file, self._allocated, GROW_BYTES)
         if with_zeros:
@@ -74,14 +79,14 @@ class SegmentFiles:
         self._allocated += GROW_BYTES
 
     def seal(self, path: Path, end: int) -> None:
-        """Cut a segment of an earlier process at end, durably. Raises OSError."""
+        """Truncate a segment that an earlier process wrote to ``end`` bytes, and sync it. Raises OSError."""
         with path.open("r+b") as file:
             file.truncate(end)
             if self._sync:
                 os.fsync(file.fileno())
 
     def close(self) -> None:
-        """Close the open segment, giving back the space it did not use."""
+        """Close the open segment, and release its unused preallocated space."""
         if self._file >= 0:
             with contextlib.suppress(OSError):
                 os.ftruncate(self._file, self._written)

@@ -1,4 +1,4 @@
-"""One shard's entries in the write-ahead log: where each lies, and the newest of them in memory."""
+"""One shard's view of the write-ahead log: the location of each entry, and a cache of the newest entries."""
 
 from __future__ import annotations
 
@@ -22,10 +22,12 @@ _REPLACE: Final = (
 
 
 class ShardLog:
-    """The core's Storage. Only Wal changes its entries.
+    """The implementation of the core's Storage for one shard. Only Wal modifies its entries.
 
-    point: the shard's newest snapshot, whose entries may be gone. path_of: a segment's file by its sequence number.
-    cache_bytes: so much of the newest entries stays in memory; older ones are read back from their segment.
+    Args:
+        point: The position of the shard's newest snapshot. The entries that it covers may have been dropped.
+        path_of: Returns the path of the segment with a given sequence number.
+        cache_bytes: The size of the cache of recent entries. Older entries are read from their segment.
     """
 
     def __init__(self, point: SnapshotPoint, path_of: Callable[[int], Path], cache_bytes: int) -> None:
@@ -34,16 +36,19 @@ class ShardLog:
         self._path_of, self._cache_bytes_max = path_of, cache_bytes
         self._start, self._start_term = 0, 0
         self._places = array("Q")
-        """Segment sequence << 32 | offset of each entry from _start + 1 on."""
+        """The location of each entry from _start + 1 onwards, packed as ``segment sequence << 32 | offset``."""
         self._term_starts: list[tuple[int, int]] = []
-        """(first index, term) of each run of equal terms: a log has few."""
+        """The first index and the term of each run of entries with the same term. A log has few such runs."""
         self._cache: list[Entry] = []
         self._cache_bytes = 0
 
     # --- Storage ------------------------------------------------------------------------------------------
 
     def initial(self) -> tuple[HardState, Membership]:
-        """Return the hard state, at least as far as the snapshot, and the snapshot's membership."""
+        """Return the hard state and the snapshot's membership.
+
+        The term and commit index are at least the snapshot's.
+        """
         hard = self.hard
         commit = max(hard.commit, self.point.index)
         term = max(hard.term, self.point.term)
@@ -51,16 +56,13 @@ class ShardLog:
 
     @property
     def first_index(self) -> int:
-        """The first index present."""
         return self._start + 1
 
     @property
     def last_index(self) -> int:
-        """The last index present."""
         return self._start + len(self._places)
 
     def term(self, index: int) -> int:
-        """Return the term at index."""
         if index == self._start:
             return self._start_term
         if index < self._start:
@@ -70,7 +72,7 @@ class ShardLog:
         return self._term_starts[bisect_right(self._term_starts, index, key=lambda run: run[0]) - 1][1]
 
     def entries(self, low: int, high: int, bytes_max: int) -> Sequence[Entry]:
-        """Return [low, high) within bytes_max, from memory where it is there, else from one segment."""
+        """Return entries in [low, high) that fit in ``bytes_max``, from the cache or else from a single segment."""
         if low < self.first_index:
             raise LogCompacted(low)
         cached_from = self.last_index - len(self._cache) + 1
@@ -79,17 +81,16 @@ class ShardLog:
         return limit_bytes(self._read(low, min(high, cached_from), bytes_max), bytes_max)
 
     def snapshot(self) -> SnapshotPoint | None:
-        """Return the newest snapshot."""
         return self.point if self.point.index else None
 
     def _read(self, low: int, high: int, bytes_max: int) -> list[Entry]:
-        """Return the entries from low on that lie within one read; those of other shards may lie between them."""
+        """Return the entries from ``low`` onwards that one disk read covers, skipping the records of other shards."""
         first = self._places[low - self._start - 1]
         path = self._path_of(first >> 32)
         with path.open("rb") as file:
             file.seek(first & _OFFSET)
             data = file.read(min(max(bytes_max, 4096), _READ_BYTES))
-            if len(data) >= HEAD.size:  # one entry may be larger than the read
+            if len(data) >= HEAD.size:  # The first entry may be larger than the read.
                 data += file.read(max(0, HEAD.size + min(HEAD.unpack_from(data)[1], BODY_MAX) - len(data)))
         entries: list[Entry] = []
         for index in range(low, high):
@@ -105,15 +106,18 @@ class ShardLog:
     # --- recovery -----------------------------------------------------------------------------------------
 
     def replay(self, entry: Entry, sequence: int, offset: int) -> None:
-        """Take an entry that a scan has found. The segments before may be gone, with the beginning of the log."""
+        """Add an entry during recovery.
+
+        The log may start at any index, because older segments may have been deleted.
+        """
         if not self._start_term and (not self._places or entry.index <= self._start):
             self.forget_before(entry.index - 1, 0)
         self.put([entry], sequence, offset)
 
     def meet_snapshot(self) -> bool:
-        """Bring log and newest snapshot together; return whether the snapshot has replaced what the log held.
+        """Reconcile the recovered log with the newest snapshot, and return whether the snapshot replaced its entries.
 
-        Raises CorruptError when what was committed is in neither.
+        Raises CorruptError if committed entries are in neither of them.
         """
         point, is_replaced = self.point, False
         if point.index and point.index >= self._start:
@@ -121,8 +125,8 @@ class ShardLog:
                 self.drop_through(point.index)
                 self._start_term = point.term
             else:
-                # It was received from a leader and the node died before its log was reset: what the log holds
-                # is stale.
+                # The snapshot came from a leader, and the node crashed before it reset its log. The log's
+                # entries are stale.
                 is_replaced = self.last_index > 0
                 self.forget_before(point.index, point.term)
         if self._start > point.index:
@@ -141,13 +145,13 @@ class ShardLog:
 
     @property
     def oldest_segment(self) -> int | None:
-        """The sequence number of the first segment that it needs, None when it has no entries."""
+        """The sequence number of the oldest segment that this shard needs, or None if it has no entries."""
         return self._places[0] >> 32 if self._places else None
 
     def put(self, entries: Sequence[Entry], sequence: int, offset: int) -> int:
-        """Note that encoded entries lie one behind the other from offset on; return where they end.
+        """Record that encoded entries are stored consecutively from ``offset``, and return the offset of their end.
 
-        They replace those at and behind their indices.
+        They replace any existing entries from their first index onwards.
         """
         places, term_starts = self._places, self._term_starts
         for entry in entries:
@@ -155,7 +159,7 @@ class ShardLog:
             offset += len(entry.record)
             if index != self._start + len(places) + 1:
                 if index <= self._start:
-                    continue  # a snapshot covers it
+                    continue  # A snapshot covers this entry.
                 if index > self.last_index:
                     raise CorruptError(
                         f"entry {index} follows {self.last_index}: the entries between them are missing"
@@ -171,7 +175,7 @@ class ShardLog:
         return offset
 
     def _truncate(self, index: int) -> None:
-        """Forget index and all behind it (Raft §5.3)."""
+        """Drop the entry at ``index`` and all later entries (Raft §5.3)."""
         gone = self.last_index - index + 1
         del self._places[len(self._places) - gone :]
         dropped = self._cache[-gone:] if gone < len(self._cache) else self._cache
@@ -181,19 +185,19 @@ class ShardLog:
             self._term_starts.pop()
 
     def _evict(self) -> None:
-        """Drop the older half of the cache; what it held is read back from disk when it is asked for."""
+        """Drop the older half of the cache. Those entries are read from disk when they are needed."""
         half = len(self._cache) // 2
         self._cache_bytes -= data_bytes(self._cache[:half])
         del self._cache[:half]
 
     def forget_before(self, index: int, term: int) -> None:
-        """Forget all entries; the next one follows index."""
+        """Drop all entries, so that the log continues at ``index`` + 1."""
         self._start, self._start_term = index, term
         self._places = array("Q")
         self._term_starts, self._cache, self._cache_bytes = [], [], 0
 
     def drop_through(self, index: int) -> None:
-        """Forget the entries up to index, which this log holds and a snapshot covers."""
+        """Drop the entries up to ``index``, which must be in this log and covered by a snapshot."""
         term = self.term(index)
         cached_from = self.last_index - len(self._cache) + 1
         del self._places[: index - self._start]
@@ -204,5 +208,5 @@ class ShardLog:
         keep = bisect_right(self._term_starts, index + 1, key=lambda run: run[0]) - 1
         self._term_starts = self._term_starts[max(0, keep) :]
         self._start, self._start_term = index, term
-        # Once the entries are off the disk, this alone shows that a snapshot must be there.
+        # Once the entries are deleted from disk, only the commit index shows that a snapshot must cover them.
         self.hard = replace(self.hard, commit=max(self.hard.commit, index))

@@ -1,10 +1,11 @@
-"""The write-ahead log: segments of checked records, one sync a batch, and recovery that keeps all that was acked.
+"""The write-ahead log (WAL), which stores checksummed records in segments and syncs once per batch.
 
-    stage(), compact(), install()   in the event loop: change what is in memory, and touch no file
-    write()                         in the writer thread: makes what those have asked for durable, with one fdatasync
-    remove_obsolete()               in any one thread, beside them: removes the segments that snapshots cover
+Recovery after a crash preserves everything that was acknowledged. All shards of a node share one WAL, and a
+batch has a part for each shard that has something to write. The work is split between threads:
 
-All shards of a node share it: a batch has a part for each that has something to write.
+- ``stage()``, ``compact()`` and ``install()`` run in the event loop. They change only state in memory.
+- ``write()`` can run in the writer thread. It makes those changes durable, with one fdatasync per batch.
+- ``remove_obsolete()`` can run concurrently in one other thread. It deletes segments that snapshots cover.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ CACHE_BYTES = 32 << 20
 
 
 class ShardWrite(NamedTuple):
-    """A shard's part of a batch: entries, which replace those at and behind their indices, and its hard state."""
+    """A shard's part of a batch. Its entries replace any existing entries from their first index onwards."""
 
     shard: int
     entries: Sequence[Entry]
@@ -37,10 +38,16 @@ class ShardWrite(NamedTuple):
 
 
 class Wal:
-    """The stored logs of one node. One thread may be in write() while others read the logs.
+    """The stored logs of all shards of one node. One thread may run ``write()`` while others read the logs.
 
-    folder: where segments lie. store, node: must match what the segments say. points: each shard's newest snapshot.
-    sync: False only in tests that want to see messages lost. Raises CorruptError or StorageError.
+    The constructor recovers the logs, and raises CorruptError or StorageError if it cannot.
+
+    Args:
+        folder: The directory that contains the segments.
+        store: The id of the data directory, which must match the segment headers.
+        node: The node's id, which must match the segment headers.
+        points: The position of each shard's newest snapshot.
+        sync: Whether to sync writes. Only tests that demonstrate data loss turn this off.
     """
 
     def __init__(
@@ -58,18 +65,18 @@ class Wal:
         self._files = SegmentFiles(folder, sync=sync)
         self.logs = [ShardLog(point, self._files.path, cache_bytes // len(points)) for point in points]
         self.torn_bytes = 0
-        """Bytes of a torn tail that recovery cut off."""
+        """The size of the torn tail that recovery truncated."""
         self._store, self._node = store, node
         self._segment_bytes = segment_bytes
         self._closed: dict[int, int] = {}
-        """The bytes of each segment before the open one, by sequence number, oldest first."""
+        """The size in bytes of each closed segment, by sequence number, oldest first."""
         self._batch = 0
         self._sequence = 0
         self._offset = 0
         self._to_create: deque[tuple[int, bytes]] = deque()
         """The sequence numbers and headers of segments that have no file yet."""
         self._to_remove: deque[tuple[int, int]] = deque()
-        """Dropped segments, each with the one whose header must be durable before it goes."""
+        """Pairs of a dropped segment and the segment whose header must be durable before it is deleted."""
         self._created = 0
         """The last segment whose header is durable."""
         folder.mkdir(parents=True, exist_ok=True)
@@ -108,9 +115,10 @@ class Wal:
             log.hard = segment.hard[shard]
 
     def _seal(self, path: Path, segment: Segment | None) -> None:
-        """Make the last segment what it was found to be, for good: behind it, a torn tail would look like damage.
+        """Truncate the last segment to its valid records, and sync it.
 
-        Its last batch may be in the page cache alone, if the process was killed before its sync.
+        A torn tail would look like corruption once another segment follows it. The sync is needed because the
+        last batch may be only in the page cache, if the process was killed before it synced.
         """
         try:
             self.torn_bytes = segment.torn if segment else path.stat().st_size
@@ -136,7 +144,7 @@ class Wal:
     # --- writing ------------------------------------------------------------------------------------------
 
     def stage(self, writes: Iterable[ShardWrite]) -> bytes:
-        """Take a batch; return the bytes for write(). Not while write() runs."""
+        """Add a batch to the logs in memory, and return the bytes for ``write()``, which must not be running."""
         if self._offset >= self._segment_bytes:
             self._roll()
         self._batch += 1
@@ -160,7 +168,10 @@ class Wal:
         return bool(self._to_create)
 
     def write(self, data: bytes) -> None:
-        """Make new segments and staged bytes, if any, durable. Raises StorageError; the node must then stop."""
+        """Create any new segments, then append and sync ``data``.
+
+        Raises StorageError, after which the node must stop.
+        """
         while self._to_create:
             self._files.create(*self._to_create[0])
             self._created, _ = self._to_create.popleft()
@@ -170,9 +181,10 @@ class Wal:
     # --- segments -----------------------------------------------------------------------------------------
 
     def _roll(self, replaced: Collection[int] = ()) -> None:
-        """Begin a new segment, with each shard's hard state at its head so that older ones can be dropped.
+        """Start a new segment. Its header holds each shard's hard state, so that older segments can be deleted.
 
-        replaced: the shards whose snapshot stands for all their earlier entries.
+        Args:
+            replaced: The shards whose snapshot replaces all of their earlier entries.
         """
         heads = tuple(
             LogHead(log.hard, (log.point.index, log.point.term) if shard in replaced else (0, 0))
@@ -190,7 +202,7 @@ class Wal:
         self._files.close()
 
     def install(self, shard: int, point: SnapshotPoint) -> None:
-        """Let a snapshot that is safely on disk stand for a shard's whole log. Not while write() runs."""
+        """Replace a shard's entire log with a snapshot that is already durable. ``write()`` must not be running."""
         log = self.logs[shard]
         log.point = point
         log.forget_before(point.index, point.term)
@@ -200,22 +212,29 @@ class Wal:
         self._drop(self._unneeded())
 
     def compact(self, shard: int, index: int) -> int:
-        """Drop a shard's entries up to index, which its snapshot covers; return the bytes that become obsolete.
+        """Drop a shard's entries up to ``index``, as far as its snapshot covers them. ``write()`` must not be running.
 
-        A segment goes once no shard needs it. Not while write() runs.
+        A segment becomes obsolete once no shard needs it. Return the total size of the newly obsolete
+        segments.
         """
         log = self.logs[shard]
         index = min(index, log.point.index)
         if index < log.first_index:
-            return 0  # asked on each tick while the writer was busy: one new segment is enough
+            # The request may have been repeated on every tick while the writer was busy. One new segment is
+            # enough.
+            return 0
         log.drop_through(index)
         is_empty = all(other.oldest_segment is None for other in self.logs)
         if is_empty or self._unneeded() or self._offset > self._segment_bytes // 16:
-            self._roll()  # its header says how far each shard's snapshot must reach from now on
+            # The new header records the index that each shard's snapshot must cover from now on.
+            self._roll()
         return self._drop(self._unneeded())
 
     def _unneeded(self) -> list[int]:
-        """Return the closed segments before the first that a shard needs: a gap would look like damage."""
+        """Return the closed segments that precede the oldest one that any shard needs.
+
+        Later segments are kept even if they are unused, because recovery treats a gap as corruption.
+        """
         needed = min(log.oldest_segment or self._sequence for log in self.logs)
         return [sequence for sequence in self._closed if sequence < needed]
 
@@ -225,23 +244,26 @@ class Wal:
 
     @property
     def has_obsolete(self) -> bool:
-        """Whether segments wait for remove_obsolete()."""
+        """Whether any segments are waiting for ``remove_obsolete()``."""
         return bool(self._to_remove)
 
     def remove_obsolete(self) -> None:
-        """Remove dropped segments, oldest first. Raises OSError; the next call goes on there, so no gap is left."""
+        """Delete the dropped segments, oldest first.
+
+        Raises OSError. The next call resumes with the same segment, so a failure never leaves a gap.
+        """
         while self._to_remove and self._to_remove[0][1] <= self._created:
             self._files.path(self._to_remove[0][0]).unlink(missing_ok=True)
             self._to_remove.popleft()
 
     @property
     def bytes_about(self) -> int:
-        """About as many bytes as the segments take, without asking the disk."""
+        """The approximate total size of the segments, computed without disk access."""
         return sum(self._closed.values()) + self._offset
 
     @property
     def bytes_on_disk(self) -> int:
-        """Bytes that the segments take."""
+        """The total size of the segment files."""
         total = 0
         for path in self.folder.glob("*.wal"):
             with contextlib.suppress(FileNotFoundError):
