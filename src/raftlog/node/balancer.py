@@ -1,6 +1,8 @@
-"""Spreading leaders: a shard's leader hands over to a voter that placement prefers, once that has kept up for a while.
+"""Balances shard leadership across the nodes.
 
-Leadership only moves up one fixed order, so nodes that disagree on who is alive cannot pass it round in circles.
+A shard's leader transfers leadership to a voter that ranks higher in placement.py's order of preference, once
+that voter has kept up with the log for a while. Leadership only moves up that fixed order, so nodes that
+disagree about which nodes are alive cannot pass it around in a cycle.
 """
 
 from __future__ import annotations
@@ -17,16 +19,24 @@ _LAG_ENTRIES_MAX: Final = 1_000
 
 
 class LeaderBalancer:
-    """Moves one shard's leadership. No I/O and no clock; election_ticks: the core's."""
+    """Decides when to transfer one shard's leadership. It does no I/O and reads no clock.
+
+    Args:
+        election_ticks: The core's election timeout.
+    """
 
     def __init__(self, core: RawNode, election_ticks: int) -> None:
         self._core, self._election_ticks = core, election_ticks
         self._patience = _PATIENCE_TIMEOUTS
         self._credit: dict[int, int] = {}
-        """Ticks in which each preferred voter kept up, less those in which it did not."""
+        """For each preferred voter, the number of ticks in which it kept up, minus those in which it did not."""
 
     def tick(self, order: Sequence[int]) -> None:
-        """Let a tick pass. order: the voters, the one that should lead first; empty while that is not known."""
+        """Update each preferred voter's credit, and start a transfer if one has enough.
+
+        Args:
+            order: The voters, with the most preferred leader first. It is empty while the order is unknown.
+        """
         core = self._core
         if not core.leads or core.id not in order:
             self._credit, self._patience = {}, _PATIENCE_TIMEOUTS
@@ -40,7 +50,7 @@ class LeaderBalancer:
             return
         best = next(node for node, credit in self._credit.items() if 2 * credit >= enough)
         if self._keeps_up(best):
-            # Nothing is written during a transfer, so one that fails is tried ever more rarely.
+            # Writes are rejected during a transfer, so failed transfers are retried with exponential backoff.
             self._credit, self._patience = {}, min(2 * self._patience, _PATIENCE_TIMEOUTS_MAX)
             core.transfer(best)
 

@@ -1,11 +1,12 @@
-"""Topics across shards: shard 0 decides which there are, and each other shard copies that into its own log.
+"""The topic catalog. Shard 0 decides which topics exist, and every other shard copies that into its own log.
 
-Every change counts the catalog's version up. A shard's leader that sees a later version in its own replica of shard 0
-proposes the difference, which applies only to the version that it was made from. So a shard only moves forward,
-whoever leads it, and a change that a crash has interrupted needs no recovery.
+Every change increments the catalog's version. When a shard's leader sees a newer version in its local replica
+of shard 0, it proposes the difference, which applies only to the version from which it was computed. A
+shard's catalog therefore only moves forward, whichever node leads it, and a change that a crash interrupts
+needs no recovery.
 
-A client is told that a change is done once every shard has it. And a topic is made only once every shard has
-removed those deleted before: a message for a new topic never reaches an old one of the same name.
+A change is acknowledged to the client once every shard has it. A topic is created only after every shard has
+applied the earlier deletions, so a message for a new topic never reaches a deleted topic of the same name.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _POLL_S: Final = 0.01
 
 
 async def comes_true(condition: Callable[[], bool], timeout_s: float) -> bool:
-    """Wait for a condition; return whether it came true in time."""
+    """Poll a condition, and return whether it became true within the timeout."""
     for _ in range(int(timeout_s / _POLL_S)):
         if condition():
             break
@@ -60,14 +61,17 @@ class Catalog:
         shard.ready_loop.propose(command, lambda _outcome: self._proposing.discard(shard))
 
     def creation(self, name: bytes, partitions: int, settings: Mapping[str, int | None]) -> bytes:
-        """Return the command for shard 0 that makes a topic."""
+        """Return the command that creates a topic, to be proposed to shard 0."""
         if not self._copies:
             return commands.create_topic(name, partitions, settings)
         settled = min(shard.machine.catalog_version for shard in self._copies)
         return commands.create_sharded_topic(name, partitions, settings, settled)
 
     async def catch_up(self, timeout_s: float) -> bool:
-        """Wait until shard 0 has applied all that is committed, through an election if necessary. False: timed out."""
+        """Wait until the local replica of shard 0 has applied everything committed. Return False on timeout.
+
+        The read is retried if it fails, for example during an election.
+        """
         deadline = time.monotonic() + timeout_s
         while (await ask(self._controller.ready_loop.read, deadline - time.monotonic())).error:
             if time.monotonic() >= deadline:
@@ -76,7 +80,10 @@ class Catalog:
         return True
 
     async def change(self, command: bytes, timeout_s: float) -> Outcome:
-        """Commit a command about a topic. A follower forwards it, and learns the outcome by applying it."""
+        """Commit a topic command to shard 0.
+
+        A follower forwards it, and learns the outcome when it applies the entry.
+        """
         core, ready_loop = self._controller.core, self._controller.ready_loop
         if core.leads:
             return await ready_loop.commit(command, timeout_s)
@@ -89,7 +96,8 @@ class Catalog:
             ready_loop.forward(command)
             while outcomes[command] is None and time.monotonic() < deadline:
                 await asyncio.sleep(_POLL_S)
-                is_last_chance = core.term != term  # the new leader has the command, or it is probably lost
+                # After a change of term, either the new leader has the command or it is probably lost.
+                is_last_chance = core.term != term
                 await self.catch_up(deadline - time.monotonic())
                 if is_last_chance:
                     break
@@ -98,7 +106,7 @@ class Catalog:
             del outcomes[command]
 
     async def settle(self, timeout_s: float = 10.0) -> str:
-        """Wait until every shard has the changes that shard 0 has applied here; return the error, "" for none."""
+        """Wait until every local shard has the catalog changes that shard 0 has applied. Return a Kafka error or ""."""
         version = self._source.catalog_version
         is_settled = await comes_true(
             lambda: all(shard.machine.catalog_version >= version for shard in self._copies), timeout_s

@@ -1,12 +1,20 @@
-"""Compaction: the leader finds the last record of each key and sends the rewritten files through the log.
+"""Compacts topics by key. The leader rewrites a partition's files and replicates the result through the log.
 
     SEAL ─▶ read the new records' keys ─▶ for each run of files, oldest first: STAGE … STAGE, SWAP ─▶ COMPACTED
 
-A pass may end after any step: a record goes only if a later one has its key, and a tombstone only if an earlier,
-complete pass has removed what it deletes. A pass stops at the first open transaction. Before that it removes aborted
-batches and markers and makes committed batches plain ones, oldest first, so no batch outlives the marker that decided
-it. Why through the log: docs/contributing/design-notes.md.
-Source: Kafka documentation, "Log Compaction".
+A pass first finds the last offset of each key among the records that are not yet compacted, for up to about
+KEYS_MAX keys. It then reads the files up to that point, and replaces those that change. Its cost is linear in
+their size.
+
+A pass can safely stop after any step. A record is removed only if a later record has the same key. A
+tombstone is removed only if an earlier, complete pass has removed the records that it deletes.
+
+A pass ends at the first open transaction. Up to there, it removes aborted batches and transaction markers,
+and turns committed batches into non-transactional ones. It works oldest first, so a transactional batch never
+outlives its marker.
+
+docs/contributing/design-notes.md explains why the files are replicated through the log. Source: Kafka
+documentation, "Log Compaction".
 """
 
 from __future__ import annotations
@@ -33,7 +41,7 @@ from raftlog.store.topic import SEGMENT_BYTES, Topic
 log = logging.getLogger("raftlog")
 
 KEYS_MAX: Final = 500_000
-"""Of one pass, about 60 MiB; the next goes on from there."""
+"""The limit on the keys that one pass holds in memory, about 60 MiB. The next pass continues where it stopped."""
 CHUNK_BYTES: Final = 256 << 10
 _SLICE_S: Final = 0.002
 
@@ -41,13 +49,18 @@ Commit = Callable[[bytes], Awaitable[Outcome]]
 
 
 async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[], int]) -> None:
-    """Compact the partitions that are due, one at a time. commit: proposes a command and waits until it is applied."""
+    """Compact the partitions that are due, one at a time.
+
+    Args:
+        commit: Proposes a command and waits until it is applied.
+    """
     for topic in list(machine.topics.values()):
         for number, partition in list(topic.partitions.items()):
             if topic.needs_compaction(partition, now_ms()):
                 try:
                     await CompactionPass(topic, number, commit, now_ms).run()
-                except (OSError, RaftlogError, MemoryError) as error:  # else each leader in turn would stop
+                except (OSError, RaftlogError, MemoryError) as error:
+                    # If the error stopped the node, it would stop each new leader in turn.
                     log.warning(
                         "compaction of %s/%d stopped and will be retried: %s",
                         topic.name.decode(),
@@ -57,8 +70,11 @@ async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[]
 
 
 class CompactionPass:
-    """One pass over one partition. It holds its keys and two files in memory, and the event loop for _SLICE_S at a
-    time: in a thread it would make the loop wait for the interpreter's lock after every system call."""
+    """One compaction pass over one partition. It holds the keys and two files' worth of data in memory.
+
+    It runs in the event loop and yields every _SLICE_S. In a thread, it would make the event loop wait for
+    the GIL after every system call.
+    """
 
     def __init__(self, topic: Topic, number: int, commit: Commit, now_ms: Callable[[], int]) -> None:
         self._topic, self._number, self._partition = topic, number, topic.partitions[number]
@@ -69,11 +85,10 @@ class CompactionPass:
         self._slice_until = 0.0
 
     async def run(self) -> None:
-        """Compact. Raises OSError or RaftlogError when its files, its topic or the leadership are gone."""
+        """Run the pass. Raises OSError or RaftlogError if the files or the topic are deleted, or leadership is lost."""
         sealed = await self._step(CompactionStep.SEAL)
-        self._before = (
-            self._partition.compacted
-        )  # only now has a new leader applied all of its predecessors' steps
+        # Only after SEAL is a new leader certain to have applied all the steps of earlier leaders.
+        self._before = self._partition.compacted
         self._expired_end = self._topic.expired_tombstones_end(self._partition, self._now_ms())
         pieces = [piece for piece in self._partition.pieces() if piece.base < sealed]
         end = await self._read_keys(pieces, sealed)
@@ -83,15 +98,16 @@ class CompactionPass:
         if not self._kept_tombstone:
             done = Compacted(end, now_ms)
         elif self._before.tombstones_end and not self._expired_end:
-            done = self._before._replace(end=end, at_ms=now_ms)  # the older ones keep their date
+            done = self._before._replace(end=end, at_ms=now_ms)  # The older tombstones keep their timestamp.
         else:
             done = Compacted(end, now_ms, end, now_ms)
-        if end < sealed:  # the rest has waited just as long
+        # The remaining records have waited just as long, so the time of the last pass is not reset.
+        if end < sealed:
             done = done._replace(at_ms=self._before.at_ms)
         await self._step(CompactionStep.COMPACTED, done)
 
     async def _read_keys(self, pieces: list[Piece], sealed: int) -> int:
-        """Note the last offset of each key among the new records; return the offset up to which that was done."""
+        """Record the last offset of each key among the uncompacted records. Return the offset at which that stopped."""
         decided = self._partition.transactions.decided_end(sealed)
         for position, piece in enumerate(pieces, 1):
             if (pieces[position].base if position < len(pieces) else sealed) <= self._before.end:
@@ -108,7 +124,10 @@ class CompactionPass:
         return sealed
 
     async def _rewrite(self, run: list[Piece], end: int) -> None:
-        """Replace consecutive files by one with the records that stay; transactions stay whole from end on."""
+        """Replace consecutive files with one file that holds the surviving records.
+
+        Transactional batches at or after the offset ``end`` are copied unchanged.
+        """
         chunks, changed, trailer = [bytearray()], len(run) > 1, b""
         for piece in run:
             async for batch in self._batches(piece):
@@ -117,14 +136,17 @@ class CompactionPass:
                     cleaned = await self._clean(self._settled(batch))
                 else:
                     cleaned = batch
-                    chunks[-1] += trailer  # it takes consumers to where they wait for an open transaction
+                    # The preceding empty batch is kept, so that consumers advance to where they wait for an
+                    # open transaction.
+                    chunks[-1] += trailer
                 changed |= cleaned is not batch
                 trailer = b"" if record_batch.parse(cleaned).records else cleaned
                 if not trailer:
                     if len(chunks[-1]) >= CHUNK_BYTES:
                         chunks.append(bytearray())
                     chunks[-1] += cleaned
-        chunks[-1] += trailer  # an empty last batch stays: it takes consumers to the end of the file
+        # An empty last batch is kept, so that consumers advance to the end of the file.
+        chunks[-1] += trailer
         if changed:
             generation = 0
             for chunk in chunks:
@@ -132,7 +154,10 @@ class CompactionPass:
             await self._step(CompactionStep.SWAP, [generation, run])
 
     def _settled(self, batch: bytes) -> bytes:
-        """Return a batch of an ended transaction as a plain one, which is empty unless its records were committed."""
+        """Convert a batch of a finished transaction to a non-transactional one.
+
+        Markers and aborted batches become empty.
+        """
         head = record_batch.parse(batch)
         if not head.flags & TRANSACTIONAL:
             return batch
@@ -161,9 +186,8 @@ class CompactionPass:
             return batch
         is_quick = not kept or (not is_packed(batch) and len(batch) < CHUNK_BYTES)
         cleaned = with_only(batch, kept) if is_quick else await asyncio.to_thread(with_only, batch, kept)
-        if (
-            len(cleaned) > len(batch) + CHUNK_BYTES
-        ):  # gzip may pack far worse than lz4 did, beyond what an entry holds
+        # gzip can compress far worse than the producer's lz4, and the result might not fit in a log entry.
+        if len(cleaned) > len(batch) + CHUNK_BYTES:
             self._met_unreadable = True
             return batch
         return cleaned
@@ -173,14 +197,14 @@ class CompactionPass:
             return True
         if self._last.get(_digest(record.key), -1) > record.offset:
             return False
-        # Behind an unreadable batch, a tombstone may be all that keeps a value in it deleted.
+        # An earlier unreadable batch may hold a value that only this tombstone keeps deleted.
         if record.is_tombstone and record.offset < self._expired_end and not self._met_unreadable:
             return False
         self._kept_tombstone |= record.is_tombstone
         return True
 
     async def _records(self, batch: bytes) -> list[BatchRecord] | None:
-        """Return a batch's records, None unless all can be read."""
+        """Return a batch's records, or None if any of them is unreadable."""
         records = []
         try:
             data = await asyncio.to_thread(unpacked, batch) if is_packed(batch) else unpacked(batch)
@@ -215,7 +239,7 @@ class CompactionPass:
 
 
 def _verified(folder: Path, piece: Piece) -> bytes:
-    """Return a file's bytes. Damage on the leader's disk must not replace the followers' sound copies."""
+    """Read a file and verify its checksum, so that corruption on the leader cannot replace the followers' copies."""
     data = (folder / piece.name).read_bytes()
     if len(data) != piece.length or crc32(data) != piece.crc:
         raise CorruptError(f"{folder / piece.name} is damaged; replace this node")
@@ -227,7 +251,7 @@ def _digest(key: bytes) -> bytes:
 
 
 def _runs(pieces: list[Piece], bytes_max: int) -> Iterator[list[Piece]]:
-    """Yield consecutive files that fit into one."""
+    """Yield groups of consecutive files whose total size fits in ``bytes_max``. A larger file is its own group."""
     run: list[Piece] = []
     for piece in pieces:
         if run and sum(one.length for one in run) + piece.length > bytes_max:

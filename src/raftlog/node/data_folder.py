@@ -1,11 +1,13 @@
-"""The data folder of a node: whose it is, and that no part of it is gone.
+"""A node's data directory, and the checks that it belongs to this node and is complete.
 
-    store.json   cluster, node, the id by which the other members know this folder, the version that its log needs
-    wal/         the log of all shards
-    snapshots/  topics/     of shard 0; those of the others lie in shards/NUMBER/
+    store.json            the cluster, the node id, the store id by which the other members recognise this
+                          directory, and the command version that the log requires
+    wal/                  the write-ahead log of all shards
+    snapshots/, topics/   the files of shard 0; those of the other shards are in shards/NUMBER/
 
-A node that has lost its log has forgotten what it voted for and what it acknowledged. It must not come back as if it
-were new, so a folder that was in use and lacks its log, or its store.json, is refused.
+A node that has lost its log has lost its vote and the entries that it acknowledged, so it must not restart as
+if it were new. A directory that has been used before is therefore rejected if its log or its store.json is
+missing.
 """
 
 from __future__ import annotations
@@ -24,18 +26,24 @@ from raftlog.errors import ConfigError, CorruptError, StorageError, newer_format
 from raftlog.store.versions import NEWEST, Version, too_old
 
 FORMATS: Final = (1, 2)
-"""With one shard, and with several: a version that knows no shards refuses such a folder, and such a peer."""
+"""The format numbers for one shard and for several shards.
+
+Versions that predate sharding reject a directory or a peer that has the second format.
+"""
 _GUARDED: Final = "of a newer raftlog: upgrade this node"
-"""The format of a folder that versions before Version.GUARDED must not open. They refuse it, and print this."""
+"""The format of a directory that versions before Version.GUARDED must not open.
+
+They reject it as an unknown format, and print this text in the error message.
+"""
 
 
 def format_fields(config: NodeConfig) -> dict[str, int]:
-    """Return what store.json and a HELLO say about the format."""
+    """Return the format fields of store.json and of the HELLO frame."""
     return {"format": FORMATS[0]} if config.shards == 1 else {"format": FORMATS[1], "shards": config.shards}
 
 
 def how_to_replace(node: int) -> str:
-    """Return what to do about a member whose data is gone."""
+    """Return the instructions for replacing a member that has lost its data."""
     return (
         "it may have acknowledged messages that it no longer has. Back up and empty its data directory, set "
         "join = true in its config file, start it, then run: "
@@ -44,12 +52,17 @@ def how_to_replace(node: int) -> str:
 
 
 class DataFolder:
-    """A node's data folder, locked while it is open. store: its id, given when it was first used.
+    """A node's data directory, which is locked while it is open.
 
-    version: the one that its log needs (store/versions.py).
+    Attributes:
+        store: The directory's id, which is assigned when it is first used.
+        version: The command version that its log requires (see store/versions.py).
 
-    Raises ConfigError for a foreign folder, CorruptError for one that lacks a part, VersionError for a newer one,
-    StorageError when the disk refuses.
+    Raises:
+        ConfigError: The directory belongs to another node, has a different number of shards, or is in use.
+        CorruptError: A part of the directory is missing.
+        VersionError: The directory requires a newer raftlog.
+        StorageError: A disk operation failed, or store.json is invalid.
     """
 
     def __init__(self, config: NodeConfig) -> None:
@@ -103,13 +116,13 @@ class DataFolder:
         return store, new, version
 
     def log_begun(self) -> None:
-        """Note that there is a log: from now on it must be there."""
+        """Record that the log has been created. From now on, a missing log is an error."""
         if self._new:
             write_store(self._config, self.store, new=False)
             self._new = False
 
     def needs(self, version: int) -> None:
-        """Note for good that the log needs a newer version. Raises StorageError."""
+        """Durably record that the log requires a newer command version. Raises StorageError."""
         try:
             write_store(self._config, self.store, new=self._new, version=version)
         except OSError as error:
@@ -117,12 +130,12 @@ class DataFolder:
         self.version = version
 
     def close(self) -> None:
-        """Let another process use the folder."""
+        """Release the lock on the directory."""
         os.close(self._lock)
 
 
 def _check_readable(path: Path, form: object, version: int) -> None:
-    """Refuse the store.json of a newer raftlog, whose other fields may mean something else.
+    """Reject a store.json that a newer raftlog wrote, because its other fields may have a different meaning.
 
     Raises VersionError, or ValueError for a format that no raftlog writes.
     """
@@ -148,7 +161,12 @@ def _lock(path: Path) -> int:
 
 
 def write_store(config: NodeConfig, store: UUID, *, new: bool, version: int = Version.FIRST) -> None:
-    """Write store.json for good. new: whether there is no log yet. version: the one it needs. Raises OSError."""
+    """Write store.json atomically and durably. Raises OSError.
+
+    Args:
+        new: Whether the log has yet to be created.
+        version: The command version that the log requires.
+    """
     path = config.data_dir / "store.json"
     fields = {
         "cluster": config.cluster,
@@ -156,7 +174,8 @@ def write_store(config: NodeConfig, store: UUID, *, new: bool, version: int = Ve
         "store": str(store),
         **format_fields(config),
         **({"format": _GUARDED} if version >= Version.GUARDED else {}),
-        **({"secured": True} if config.security else {}),  # from then on, plaintext needs allow_plaintext
+        # Once a node has run with [security], running it exposed without TLS requires allow_plaintext.
+        **({"secured": True} if config.security else {}),
         "new": new,
         "version": version,
     }

@@ -1,10 +1,12 @@
-"""Getting batches onto the disk: in place while the disk is quick, in a thread of its own while it is slow.
+"""Writes batches to the WAL: in the event loop while the disk is fast, and in a writer thread while it is slow.
 
-A quick sync takes less time than two switches between threads. A slow one must not stop heartbeats, or a
-leader would be deposed for its disk's sake and the next one too; so one slow sync sends those that follow to
-the thread. So does a new segment, and old ones are removed by yet another thread: on a busy disk that takes a second.
+A fast sync takes less time than two thread switches. A slow sync must not block heartbeats, or one leader
+after another would be deposed because of its disk. After one slow sync, the following writes therefore go to
+the thread. Writes that create a segment go there too. Another thread deletes old segments, which can take a
+second on a busy disk.
 
-With several shards, what they submit in one turn of the event loop, or while the disk works, makes one batch.
+With several shards, one batch holds everything that they submit during one iteration of the event loop, or
+while the previous write is in progress.
 """
 
 from __future__ import annotations
@@ -28,23 +30,25 @@ Done = Callable[[Exception | None], None]
 
 _SLOW_S: Final = 0.02
 _LARGE_BYTES: Final = 256 << 10
-"""No disk is trusted to sync so much quickly."""
+"""Larger batches always go to the thread, because no disk can be relied on to sync them quickly."""
 _PROBATION: Final = 100
-"""After a slow sync, so many in the thread, all quick, before the disk is trusted again."""
+"""After a slow sync, this many consecutive fast syncs are needed before writes return to the event loop."""
 
 
 class LogWriter:
-    """Writes batches in order. done(error) is called in the event loop, never from within submit().
+    """Writes batches in order. A ``done(error)`` callback runs in the event loop, and never inside ``submit()``.
 
-    before_batch: called before a gathered batch is written, so that a leader's APPENDs are on their way meanwhile.
+    Args:
+        before_batch: Called before a gathered batch is written, so that a leader's APPENDs are sent in
+            parallel with the write.
     """
 
     def __init__(self, wal: Wal, before_batch: Callable[[], None]) -> None:
         self.wal = wal
         self.seconds = Histogram()
-        """Of each write and sync."""
+        """The duration of each write, including its sync."""
         self.is_busy = False
-        """Whether the thread is writing; the log's segments must then be left alone."""
+        """Whether the thread is writing. The WAL's segments must not be modified while it is."""
         self._before_batch = before_batch
         self._loop = asyncio.get_running_loop()
         self._gathers = len(wal.logs) > 1
@@ -58,9 +62,10 @@ class LogWriter:
         self._remover = ThreadPoolExecutor(1, "raftlog-remover")
 
     def submit(self, write: ShardWrite, done: Done) -> bool:
-        """Write a shard's part; its part before must have been done. Return True when it is durable already.
+        """Write a shard's part of a batch. The shard's previous write must have completed.
 
-        done is then not called. Raises StorageError.
+        Return True if the write is already durable, in which case ``done`` is not called. Raises
+        StorageError.
         """
         if not self._gathers and not self.is_busy:
             return self._begin([write], [done])
@@ -70,13 +75,14 @@ class LogWriter:
         return False
 
     def after_write(self, action: Callable[[], None]) -> None:
-        """Call action when the thread has finished its write, before the next begins."""
+        """Call ``action`` after the thread has finished its current write, and before the next write begins."""
         self._held.append(action)
 
     def compact(self, shard: int, index: int, done: Done) -> int:
-        """Drop a shard's entries up to index; return the bytes that will be given back. Not while it is busy.
+        """Drop a shard's entries up to ``index``, and return the bytes that will be freed. The writer must not be busy.
 
-        done: called if that takes a write.
+        Args:
+            done: Called after the new segment has been written, if compaction starts one.
         """
         freed = self.wal.compact(shard, index)
         if self.wal.has_rolled:
@@ -85,7 +91,7 @@ class LogWriter:
 
     def _write_gathered(self) -> None:
         if self.is_busy or not self._gathered:
-            return  # compact() has come in between
+            return  # compact() has started a write since this call was scheduled.
         gathered, self._gathered = self._gathered, []
         waiting = [done for _, done in gathered]
         try:
@@ -139,7 +145,7 @@ class LogWriter:
             done(self._failure)
 
     def close(self) -> None:
-        """Finish the write that is under way and end the thread; what is only gathered is not written."""
+        """Finish the write in progress and stop the threads. Gathered writes that have not started are discarded."""
         self._failure = self._failure or StorageError("the log is closed")
         self._queue.put(None)
         self._thread.join(timeout=10)

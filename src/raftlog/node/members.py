@@ -1,7 +1,8 @@
-"""The members of the cluster: where they are found, and how they are added, removed and replaced.
+"""Cluster membership: the members' addresses, and adding, removing and replacing members.
 
-A change is made in shard 0. Each other shard has a configuration of its own and follows, one step at a time (thesis
-§4.1). Any such step is safe by itself, so who proposes it, and how often, matters only for progress.
+A change is made in shard 0. Every other shard has its own Raft configuration, which follows shard 0's by
+single-node changes (thesis §4.1). Each such step is safe on its own, so it matters only for liveness which
+node proposes it and how often.
 """
 
 from __future__ import annotations
@@ -27,7 +28,10 @@ _RETRY_S: Final = 0.5
 
 
 def next_change(have: Membership, want: Membership) -> Change | None:
-    """Return the next step from one membership towards another; None when there is none, or either is not known yet."""
+    """Return the next single-node change that moves ``have`` towards ``want``.
+
+    Return None if no change is needed, or if either membership has not recorded its stores yet.
+    """
     old, new = dict(have.stores), dict(want.stores)
     if not old or not new:
         return None
@@ -43,7 +47,7 @@ def _entry(change: Change, address: dict[str, Any] | None) -> bytes:
 
 
 class Members:
-    """The members, as this node's shards know them."""
+    """The cluster's members, according to this node's shards."""
 
     def __init__(self, config: NodeConfig, shards: Sequence[Shard], peers: Peers) -> None:
         self._own, self._shards, self._peers = config.node_id, shards, peers
@@ -52,7 +56,7 @@ class Members:
         self._following: dict[Shard, asyncio.Task[None]] = {}
 
     def addresses(self) -> dict[int, dict[str, Any]]:
-        """Return where each member of any shard is found: what add-node was told, else what the config file says."""
+        """Return the addresses of the members of all shards. Those given to add-node override the config file."""
         known, members = dict(self._configured), set[int]()
         for shard in reversed(self._shards):
             known |= shard.machine.addresses
@@ -60,9 +64,10 @@ class Members:
         return {node: known[node] for node in sorted(members or known) if node in known}
 
     def tick(self) -> None:
-        """Keep links to all members; have a shard follow shard 0 if this node leads either.
+        """Update the links to the members, and move each shard's membership towards shard 0's.
 
-        Shard 0's leader does it too, because a removed node may never hear of its removal, and go on leading.
+        Both the shard's own leader and the leader of shard 0 propose the steps, because a removed node may
+        never learn of its removal and may keep leading.
         """
         want = self._controller.core.membership
         others = {node: address["peer"] for node, address in self.addresses().items() if node != self._own}
@@ -75,7 +80,8 @@ class Members:
                 self._following[shard] = asyncio.create_task(self._follow(shard))
 
     async def _follow(self, shard: Shard) -> None:
-        for replica in (shard, self._controller):  # a replica that lags would undo the latest change
+        # Catch up first, because a lagging replica would undo the latest change.
+        for replica in (shard, self._controller):
             if (await ask(replica.ready_loop.read, _READ_S)).error:
                 return
         before = shard.core.membership
@@ -90,9 +96,9 @@ class Members:
         )
 
     async def change(self, op: Op, node: int, address: dict[str, Any] | None, timeout_s: float) -> Outcome:
-        """Add, demote or remove one node; done once the change is in force in every shard.
+        """Add, demote or remove one node, and wait until the change is in effect in every shard.
 
-        The outcome has neither error nor value while another change is in progress.
+        The outcome has neither an error nor a value if another change is still in progress.
         """
         core, store = self._controller.core, ""
         if not core.leads:
@@ -113,7 +119,7 @@ class Members:
         return outcome if not outcome.value or await comes_true(self._agree, timeout_s) else UNKNOWN
 
     async def replace(self, node: int, timeout_s: float) -> Outcome:
-        """Take a member's new, empty data folder in place of the one that is gone: remove the node, then add it."""
+        """Accept a member's new, empty data directory in place of its lost one, by removing and re-adding the node."""
         members, address = self._controller.core.membership, self.addresses().get(node)
         if not self._controller.core.leads:
             return NOT_LEADER
@@ -133,6 +139,6 @@ class Members:
         return await self.change(op, node, address, timeout_s)
 
     def close(self) -> None:
-        """Stop following."""
+        """Cancel the tasks that propagate membership changes to the shards."""
         for task in self._following.values():
             task.cancel()

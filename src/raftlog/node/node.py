@@ -1,6 +1,7 @@
-"""A whole node: finds its state on disk, joins its peers, serves clients, and stops cleanly or not at all.
+"""A complete node, which recovers its state from disk, connects to its peers and runs its shards.
 
-It has a replica of every shard. They share the data folder, the write-ahead log, the clock and the links to peers.
+A node has a replica of every shard. The shards share the data directory, the write-ahead log, the tick timer
+and the links to peers.
 """
 
 from __future__ import annotations
@@ -36,11 +37,15 @@ log = logging.getLogger("raftlog")
 
 _STEP_ASIDE_S: Final = 1.0
 _TIMER_SLACK_S: Final = 0.002
-"""Timers count whole milliseconds: a tick that is so little behind is not overdue."""
+"""Timers have millisecond resolution, so a tick does not count as overdue until it is this late."""
 
 
 class Node:
-    """One node. start() once, then wait on stopped, then stop(). unsafe_no_sync: only for tests that lose messages."""
+    """One node. Call ``start()`` once, wait for the ``stopped`` event, and then call ``stop()``.
+
+    Args:
+        unsafe_no_sync: Disables syncing of the WAL. Only tests that demonstrate data loss use it.
+    """
 
     def __init__(self, config: NodeConfig, *, unsafe_no_sync: bool = False) -> None:
         self.config = config
@@ -51,12 +56,12 @@ class Node:
         self.started_at = time.time()
         self.shards: list[Shard] = []
         self.controller: Shard
-        """Shard 0, which also decides on topics, consumer groups, registers and members."""
+        """Shard 0, which also holds the topic catalog, consumer groups, registers and the membership."""
         self.wal: Wal
         self.writer: LogWriter
         self.peers: Peers
         self.version: ClusterVersion
-        """Ask it before proposing a command that not every version has."""
+        """Check this before proposing a command that older versions do not support."""
         self.catalog: Catalog
         self.members: Members
         self.recovery_s = 0.0
@@ -76,7 +81,7 @@ class Node:
     # --- starting -----------------------------------------------------------------------------------------
 
     async def start(self) -> None:
-        """Recover and join. Raises RaftlogError with what a person must do."""
+        """Recover from disk and connect to the peers. Raises RaftlogError if the user has to intervene."""
         begun = time.perf_counter()
         config = self.config
         asyncio.get_running_loop().set_exception_handler(self._unhandled)
@@ -154,7 +159,8 @@ class Node:
     def _tick(self) -> None:
         loop = asyncio.get_running_loop()
         now = loop.time()
-        # Late ticks are not made up for: a node that was frozen must not think that its leader was silent.
+        # Missed ticks are skipped, so that a node that was frozen does not conclude that its leader was
+        # silent.
         self._next_tick = max(self._next_tick + self._tick_s, now + self._tick_s / 2)
         self._ticker = loop.call_at(self._next_tick, self._tick)
         self.turns.until = time.monotonic() + self._next_tick - now + _TIMER_SLACK_S
@@ -185,10 +191,14 @@ class Node:
             shard.snapshot_lost(int(inbound.hello["node"]))
 
     def _disowned(self, peer: int) -> None:
-        """A peer knows this node by another data folder: the disk was wiped, or an old snapshot restored."""
+        """Stop this node, because a peer has a different data directory on record for it.
+
+        This means that the disk was wiped, or that an old snapshot was restored.
+        """
         own = dict(self.controller.core.membership.stores).get(self.config.node_id)
         if self.config.join or own == str(self._folder.store):
-            return  # it waits to be added; or it is a member, and the peer has been away
+            # Either this node is waiting to be added, or it is a member and the peer's record is out of date.
+            return
         self._fail(
             CorruptError(
                 f"{self.config.data_dir} is not the data directory that node {peer} has on record for node "
@@ -200,7 +210,10 @@ class Node:
     # --- stopping -----------------------------------------------------------------------------------------
 
     def _unhandled(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Stop when memory or the disk fails in any callback; only a client's request may fail by itself."""
+        """Stop the node if any callback runs out of memory or hits a disk error.
+
+        Only a client's request may fail in this way without stopping the node.
+        """
         if isinstance(error := context.get("exception"), MemoryError | StorageError | CorruptError):
             self._fail(failure_of(error))
         else:
@@ -215,9 +228,10 @@ class Node:
         self.stopped.set()
 
     async def stop(self, drain: Callable[[], Awaitable[None]] | None = None) -> None:
-        """Hand leadership over where there is someone to take it, then close everything in order.
+        """Transfer leadership of each shard that has a suitable follower, and then shut down cleanly.
 
-        drain: awaited after leadership has moved, while this node still runs as a follower.
+        Args:
+            drain: Awaited after leadership has moved, while this node is still running as a follower.
         """
         self._balancers = {}
         if self.failure is None:

@@ -1,7 +1,8 @@
-"""Connections to peers: this node dials each of them and sends there; what they dial in with, it reads.
+"""Connections to peers. A node sends on the connections that it opens, and receives on those that it accepts.
 
-Frames to one peer, of all shards, are gathered and written once a turn. A peer that does not read is not waited for:
-over a bound, frames are dropped and the core is told, which then probes.
+The frames of all shards for one peer are buffered, and written once per iteration of the event loop. The node
+never waits for a peer that is not reading. Once the send buffer exceeds a limit, frames are dropped and the
+core is notified, so that it goes back to probing.
 """
 
 from __future__ import annotations
@@ -30,8 +31,11 @@ UNSENT_BYTES_MAX: Final = 64 << 20
 _RETRY_S: Final = (0.02, 0.5)
 _CONNECT_TIMEOUT_S: Final = 1.0
 _UNACKNOWLEDGED_MS: Final = 2_000
-"""A connection whose data the peer's kernel has not acknowledged for so long is given up. Else TCP would wait, after a
-partition, for its next retransmission, which comes as late again as the partition was long."""
+"""A connection is closed if the peer's kernel has not acknowledged its data for this long (TCP_USER_TIMEOUT).
+
+Otherwise, after a partition heals, TCP would wait for its next retransmission. With exponential backoff, that
+can take as long again as the partition lasted.
+"""
 
 _LOST_ON_DROP: Final = frozenset((Kind.APPEND, Kind.HEARTBEAT))
 _MESSAGES: Final = frozenset((FrameKind.MESSAGE, FrameKind.SHARD_MESSAGE))
@@ -43,24 +47,28 @@ class Receiver(Protocol):
     """A shard, as the transport sees it."""
 
     def receive(self, messages: list[Message]) -> None:
-        """Take messages from a peer."""
+        """Process messages from a peer."""
 
     def may_reach(self, message: Message, store: str) -> bool:
-        """Whether a message may go to its receiver, whose data folder has the id store."""
+        """Return whether a message may be sent to a recipient whose data directory has the id ``store``."""
 
     def unreachable(self, node: int) -> None:
         """Note that a message to a peer was lost."""
 
 
 def _store_in(hello: dict[str, Any]) -> str:
-    """Return the data folder that a HELLO names, "" for one of a version that does not go by it."""
+    """Return the store id in a HELLO, or "" if the peer's version does not identify members by their store."""
     return str(hello["store"]) if hello.get("names_stores") else ""
 
 
 class PeerLink:
-    """The connection on which this node sends to one peer; it is made again whenever it is lost.
+    """The outgoing connection to one peer, which is reopened whenever it is lost.
 
-    node, address: the peer's id and host:port. Nothing but a HELLO is sent before the peer has said its version.
+    Only a HELLO is sent until the peer has reported its version.
+
+    Args:
+        node: The peer's id.
+        address: The peer's host:port.
     """
 
     def __init__(self, node: int, address: str, peers: Peers) -> None:
@@ -70,9 +78,9 @@ class PeerLink:
         self._writer: asyncio.StreamWriter | None = None
         self._task = asyncio.get_running_loop().create_task(self._run())
         self.refused = ""
-        """Why the peer refused the last connection, or what it says is not counted; empty while neither is so."""
+        """Why the last connection was rejected, or why the peer's replies are ignored. It is "" if neither applies."""
         self.store = ""
-        """The id of the data folder at the other end, "" until it has said so."""
+        """The id of the peer's data directory, or "" until the peer has reported it."""
 
     @property
     def connected(self) -> bool:
@@ -80,7 +88,7 @@ class PeerLink:
         return self._writer is not None
 
     def send(self, pieces: list[bytes]) -> bool:
-        """Queue a frame; return False when it is dropped."""
+        """Queue a frame. Return False if it is dropped because the link is down or its send buffer is full."""
         writer = self._writer
         if writer is None:
             return False
@@ -90,7 +98,7 @@ class PeerLink:
         return True
 
     def flush(self) -> None:
-        """Write what was queued, at once."""
+        """Write the queued frames in a single call."""
         if self._out and self._writer is not None and not self._writer.is_closing():
             self._writer.write(b"".join(self._out))
         self._out.clear()
@@ -117,7 +125,10 @@ class PeerLink:
             delay = min(delay * 2, _RETRY_S[1])
 
     async def _until_closed(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
-        """Read the peer's answer on our own connection: its HELLO, or why it refuses. Return whether it was good."""
+        """Read the peer's HELLO or REFUSED frames until the connection closes.
+
+        Return whether the handshake succeeded.
+        """
         frames = FrameReader(1 << 16)
         good = False
         while data := await reader.read(1 << 16):
@@ -148,12 +159,12 @@ class PeerLink:
             self._peers.lost(self.node)
 
     def drop_if_outdated(self) -> None:
-        """Send nothing more to a peer that is too old for the log."""
+        """Close the connection if the peer's version is too old for the log."""
         if self._writer is not None and not self._peers.version.admits(self._version):
-            self._writer.close()  # nothing is flushed to a writer that is closing
+            self._writer.close()  # flush() writes nothing to a writer that is closing.
 
     def check_store(self, expected: str | None) -> None:
-        """Say once that the peer has another data folder than the member of its id."""
+        """Log an error once if the peer's data directory is not the one on record for its id."""
         if expected is None or self.store in ("", expected) or self.refused:
             return
         self.refused = (
@@ -162,14 +173,14 @@ class PeerLink:
         log.error("%s: %s", self.refused, how_to_replace(self.node))
 
     def close(self) -> None:
-        """End the connection for good."""
+        """Close the connection and stop reconnecting."""
         self._task.cancel()
         if self._writer is not None:
             self._writer.close()
 
 
 class InboundPeer(asyncio.Protocol):
-    """A connection that a peer made: its first frame must be a HELLO, and what follows is passed on."""
+    """A connection that a peer opened. Its first frame must be a HELLO, and later frames are dispatched."""
 
     def __init__(self, peers: Peers) -> None:
         self._peers = peers
@@ -179,8 +190,8 @@ class InboundPeer(asyncio.Protocol):
         self._store = ""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Begin."""
-        self._transport = cast(asyncio.Transport, transport)  # uvloop's own class is none of asyncio's
+        # uvloop's transport class does not inherit from asyncio's.
+        self._transport = cast(asyncio.Transport, transport)
         credentials = self._peers.credentials
         if credentials is None or credentials.is_peer(transport):
             self._peers.inbound.add(self)
@@ -192,14 +203,13 @@ class InboundPeer(asyncio.Protocol):
             self._transport = None
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """End."""
         self._peers.inbound.discard(self)
         self._transport = None
 
     def data_received(self, data: bytes) -> None:
-        """Take frames; a peer that breaks the protocol is cut off, and nothing else happens."""
+        """Dispatch the received frames. A protocol error closes this connection and has no other effect."""
         if self._transport is None or self._transport.is_closing():
-            return  # TLS still hands over what it had received before
+            return  # TLS still delivers data that it had received before the connection was closed.
         try:
             messages: dict[int, list[Message]] = {}
             for kind, body in self._frames.feed(data):
@@ -233,20 +243,23 @@ class InboundPeer(asyncio.Protocol):
         self.send(FrameKind.HELLO, json.dumps(self._peers.identity).encode())
 
     def send(self, kind: FrameKind, body: bytes) -> None:
-        """Answer on this connection."""
+        """Send a reply on this connection."""
         if self._transport is not None:
             self._transport.write(frame(kind, body))
 
     def close(self) -> None:
-        """Cut the connection, after what was answered."""
+        """Close the connection after the buffered replies have been sent."""
         if self._transport is not None:
             self._transport.close()
 
 
 class Peers:
-    """All peers. identity: this node's cluster, id, store and format, as its HELLO carries them.
+    """The connections to and from all peers.
 
-    credentials: for TLS with certificates on both sides; None for plaintext. version: told what peers run.
+    Args:
+        identity: The content of this node's HELLO, including its cluster, id, store and format.
+        credentials: The credentials for mutual TLS, or None for plaintext.
+        version: Tracks the command version that each peer reports.
     """
 
     def __init__(
@@ -256,13 +269,13 @@ class Peers:
         self.hello = frame(FrameKind.HELLO, json.dumps(identity).encode())
         self.links: dict[int, PeerLink] = {}
         self.members: dict[int, str] = {}
-        """The data folder of each member, by id, as far as it is known."""
+        """The store id of each member for which one is on record, by node id."""
         self.inbound: set[InboundPeer] = set()
         self._stores: dict[int, str] = {}
         self.shards: Sequence[Receiver] = ()
         self._unflushed: set[PeerLink] = set()
         self.disowned: Callable[[int], None] = lambda node: None
-        """Told of a peer that knows this node by another data folder."""
+        """Called with the id of a peer that has a different data directory on record for this node."""
         self.other_frame: Callable[[InboundPeer, FrameKind, bytes], None] = lambda inbound, kind, body: None
         self._server: Listener | None = None
 
@@ -292,7 +305,12 @@ class Peers:
         return reader, writer
 
     def know(self, addresses: dict[int, str], stores: dict[int, str]) -> None:
-        """Keep links to exactly these peers. addresses: host:port by id. stores: their data folders', where known."""
+        """Open and close links so that there is one to each of the given peers and to no others.
+
+        Args:
+            addresses: The host:port of each peer, by node id.
+            stores: The store ids that are on record, by node id.
+        """
         self.members = stores
         for node in list(self.links):
             if addresses.get(node) != self.links[node].address:
@@ -303,19 +321,20 @@ class Peers:
             self.links[node].check_store(stores.get(node))
 
     def hello_to(self, node: int) -> bytes:
-        """Return this node's HELLO to a peer, which also says by which data folder it is known here."""
+        """Return the HELLO frame for a peer, which includes the store id that this node has on record for that peer."""
         hello = {**self.identity, "knows": self.members.get(node, "")}
         return frame(FrameKind.HELLO, json.dumps(hello).encode())
 
     def lost(self, node: int) -> None:
-        """Tell all shards that the connection to a peer is lost."""
+        """Notify all shards that the connection to a peer was lost."""
         for shard in self.shards:
             shard.unreachable(node)
 
     async def store_of(self, node: int, address: str, timeout_s: float) -> str:
-        """Ask who is at an address; return the id of its data folder. It may still be starting.
+        """Return the store id of the node at ``address``, retrying while it may still be starting.
 
-        Raises RaftlogError when it is not there within timeout_s, is another node, or too old to say.
+        Raises RaftlogError if it does not respond within ``timeout_s``, is not the expected node, or runs a
+        version that is too old.
         """
         try:
             async with asyncio.timeout(timeout_s):
@@ -348,7 +367,7 @@ class Peers:
             await asyncio.sleep(_RETRY_S[0])
 
     def greet(self, hello: dict[str, Any]) -> str:
-        """Return why a peer that says hello is refused, or ""."""
+        """Check a peer's HELLO. Return the reason for rejecting the peer, or "" to accept it."""
         own, node = self.identity, int(hello["node"])
         if hello["cluster"] != own["cluster"]:
             return f"node {node} belongs to cluster {hello['cluster']!r}, but this node belongs to {own['cluster']!r}"
@@ -374,11 +393,11 @@ class Peers:
         return ""
 
     def hellos(self) -> dict[int, dict[str, Any]]:
-        """Return what each connected peer has said of itself, by its id."""
+        """Return the HELLO of each peer that is connected to this node, by node id."""
         return {peer.hello["node"]: peer.hello for peer in self.inbound if peer.hello}
 
     def hear_version(self, node: int, version: int) -> str:
-        """Note a peer's version; return why that is too old, or ""."""
+        """Record a peer's command version. Return an error message if it is too old for the log, or else ""."""
         self.version.heard[node] = version
         if self.version.admits(version):
             return ""
@@ -386,7 +405,7 @@ class Peers:
         return f"node {node} supports command version {version}, but the log requires version {needed}; upgrade it"
 
     def drop_outdated(self) -> None:
-        """Cut off the peers that have become too old for the log; they are told why when they dial again."""
+        """Disconnect the peers that are now too old for the log. They receive the reason when they reconnect."""
         for link in self.links.values():
             link.drop_if_outdated()
         for peer in list(self.inbound):
@@ -394,7 +413,10 @@ class Peers:
                 peer.close()
 
     def send(self, shard: int, messages: list[Message]) -> None:
-        """Send a shard's messages. What cannot be sent is lost, and the core told where it matters."""
+        """Send a shard's messages. Those that cannot be sent are dropped.
+
+        Dropped appends and heartbeats are reported to the core.
+        """
         sender, was_flushed = self.shards[shard], not self._unflushed
         for message in messages:
             link = self.links.get(message.to)
@@ -406,15 +428,15 @@ class Peers:
         if len(self.shards) == 1:
             self.flush()
         elif was_flushed and self._unflushed:
-            asyncio.get_running_loop().call_soon(self.flush)  # the other shards may have some too
+            asyncio.get_running_loop().call_soon(self.flush)  # Other shards may send in this iteration too.
 
     def flush(self) -> None:
-        """Write what is to be sent, in one write a peer."""
+        """Send the queued frames, with one write per peer."""
         while self._unflushed:
             self._unflushed.pop().flush()
 
     async def close(self) -> None:
-        """End all connections."""
+        """Stop listening and close all connections."""
         if self._server is not None:
             self._server.close()
         for link in self.links.values():

@@ -1,13 +1,14 @@
-"""The loop that turns the core's instructions into disk writes, frames and applied entries, and answers callers.
+"""The loop that processes the core's Ready: it writes to disk, sends messages, applies entries and answers callers.
 
-    propose / read / message / tick ─▶ core ─▶ Ready ─▶ APPENDs of a leader leave at once
-                                                       ├▶ writer thread: one write, one sync
-                                                       └▶ then: other messages leave, entries are applied,
-                                                       callers told
+    propose / read / message / tick ─▶ core ─▶ Ready ─▶ a leader's APPENDs are sent at once
+                                                     ├▶ LogWriter: one write, one sync
+                                                     └▶ then other messages are sent, entries are
+                                                        applied, and callers are answered
 
-While a batch is on its way to the disk, everything that comes in gathers and makes the next one: group commit.
-Producers that each wait for their answer would drift apart into many small batches that way. So while fewer proposals
-have gathered than were under way last time, they wait a moment for the rest, as with PostgreSQL's commit_delay.
+Everything that arrives while a batch is being written goes into the next batch (group commit). With that
+alone, producers that each wait for their acknowledgement would drift apart into many small batches. Proposals
+are therefore delayed briefly until as many have gathered as were in flight the last time, much as with
+PostgreSQL's commit_delay.
 """
 
 from __future__ import annotations
@@ -47,28 +48,34 @@ log = logging.getLogger("raftlog")
 
 WAITING_MAX: Final = 100_000
 WAITING_BYTES_MAX: Final = FRAME_MAX - (1 << 10)
-"""Also the largest command: with its message around it, it must fit a frame."""
+"""The limit on the total size of queued proposals.
+
+It is also the maximum size of one command, which must fit in a frame together with its message header.
+"""
 COMMIT_DELAY_S: Final = 0.002
-"""The longest that a proposal waits for others; a lone producer never does. A timer of 1 ms may fire at once."""
+"""The longest time for which a proposal waits for others. A single producer never waits.
+
+The value is above 1 ms because a timer of 1 ms can fire immediately.
+"""
 _GATHERED_BYTES: Final = 64 << 10
-"""Enough to be worth a sync, however few proposals they are."""
+"""Proposals of this total size are worth a sync, however few they are."""
 _ENTRIES_A_LOOK: Final = 32
-"""Applied between two looks at the clock."""
+"""The number of entries that are applied between two checks of the clock."""
 _READ_PATIENCE_TICKS: Final = 10
 _IGNORING_REFUSALS: Final = contextlib.suppress(UnknownPeer, ProposalDropped, ValueError)
 
 NOT_LEADER: Final = Outcome("NOT_LEADER_OR_FOLLOWER")
-"""Certainly not done."""
+"""The request definitely had no effect, because this node is not the leader."""
 OVERLOADED: Final = Outcome("THROTTLING_QUOTA_EXCEEDED")
-"""Certainly not done: too much waits already."""
+"""The request definitely had no effect, because too many requests are already waiting."""
 UNKNOWN: Final = Outcome("REQUEST_TIMED_OUT")
-"""May be done yet: leadership was lost, or time ran out."""
+"""The request may still take effect. Leadership was lost, or the request timed out."""
 
 Answer = Callable[[Outcome], None]
 
 
 async def ask(start: Callable[[Answer], None], timeout_s: float = 10.0) -> Outcome:
-    """Run something that answers once, and wait for it; UNKNOWN when it takes too long."""
+    """Call ``start`` with a callback, and wait for the outcome that it receives. Return UNKNOWN on timeout."""
     future: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
 
     def answer(outcome: Outcome) -> None:
@@ -84,11 +91,14 @@ async def ask(start: Callable[[Answer], None], timeout_s: float = 10.0) -> Outco
 
 
 class ReadyLoop:
-    """Drives one shard's core. Everything runs in the event loop, save LogWriter.
+    """Drives the Raft core of one shard. Everything except LogWriter's threads runs in the event loop.
 
-    machine: holds the shard's newest snapshot. send: puts messages on the wire; some may be lost. install: swaps in
-    the state of a snapshot that was received, but leaves the log alone. fail: called once with what stopped the node.
-    version: told of every entry before it is stored or sent.
+    Args:
+        machine: The state machine, restored from the shard's newest snapshot.
+        send: Sends messages to peers. It may lose some.
+        install: Replaces the state machine's state with a received snapshot, without changing the log.
+        fail: Called once with the error that stops the node.
+        version: Is shown every entry before the entry is stored or sent.
     """
 
     def __init__(
@@ -107,28 +117,28 @@ class ReadyLoop:
         self.applied, self.applied_term = self.log.point.index, self.log.point.term
         self.commit_seconds = Histogram()
         self.writes = 0
-        """How often it had something to make durable."""
+        """The number of writes that this shard has submitted to the WAL."""
         self.on_applied: list[Callable[[], None]] = []
-        """Called after entries were applied, and when an install begins: fetches that wait for messages."""
+        """Called after entries are applied and when a snapshot install begins, to wake up waiting fetches."""
         self.on_elected: list[Callable[[], None]] = []
         self.is_installing = False
-        """Whether a thread is replacing the partitions' files; nothing may be read from them meanwhile."""
+        """Whether a thread is replacing the partitions' files. They must not be read while it is."""
         self._writer, self._send, self._install, self._fail = writer, send, install, fail
         self._loop = asyncio.get_running_loop()
         self._proposals: list[tuple[Entry, Answer]] = []
         self._proposed_bytes = 0
         self._expected = 0
-        """How many proposals were under way when the last were handed in."""
+        """The number of proposals that were in flight when the last batch was passed to the core."""
         self._delay: asyncio.TimerHandle | None = None
         self._waiting: deque[tuple[int, int, float, Answer]] = deque()
-        """(index, term, when proposed, whom to tell) of this leader's proposals, in log order."""
+        """The index, term, proposal time and callback of each of this leader's pending proposals, in log order."""
         self._reads: list[Answer] = []
         self._rounds: dict[bytes, tuple[int, list[Answer]]] = {}
-        """Reads under way: since which tick, and whom to tell."""
+        """The starting tick and the callbacks of each pending ReadIndex round, by its context."""
         self._ticks = 0
         self._until_applied: deque[tuple[int, list[Answer]]] = deque()
         self._mark = f"{core.id}:{secrets.token_hex(4)}".encode()
-        """Tells this process's reads from those of another node, or of this one before it was started again."""
+        """A prefix that distinguishes this process's reads from those of other nodes and of earlier runs."""
         self._round = itertools.count()
         self._busy = self._kicked = self._paused = self.stopped = False
         self._held: list[Callable[[], None]] = []
@@ -136,7 +146,11 @@ class ReadyLoop:
     # --- asking -------------------------------------------------------------------------------------------
 
     def propose(self, data: bytes, answer: Answer, kind: EntryKind = EntryKind.NORMAL) -> None:
-        """Propose a command; answer is called once, when it is applied or known to have failed, maybe at once."""
+        """Propose a command.
+
+        ``answer`` is called exactly once, when the command is applied or fails or its outcome becomes
+        unknown. That can happen before this method returns.
+        """
         if not self.core.leads or self.stopped:
             answer(NOT_LEADER)
         elif (
@@ -160,7 +174,7 @@ class ReadyLoop:
         self.drive()
 
     def read(self, answer: Answer) -> None:
-        """Call answer once this node's state is at least as new as all that was committed before (thesis §6.4)."""
+        """Call ``answer`` once this node has applied everything that was committed before this call (thesis §6.4)."""
         if self.stopped or len(self._reads) >= WAITING_MAX:
             answer(OVERLOADED)
             return
@@ -174,7 +188,7 @@ class ReadyLoop:
         return await ask(lambda answer: self.propose(data, answer, kind), timeout_s)
 
     def forward(self, data: bytes, kind: EntryKind = EntryKind.NORMAL) -> None:
-        """Propose a command, here or through the leader, and do not wait; it may be lost."""
+        """Propose a command locally or through the leader, without waiting for the result. The command may be lost."""
         try:
             with contextlib.suppress(ProposalDropped):
                 self.core.propose_entries([Entry(0, 0, data, kind)])
@@ -183,7 +197,7 @@ class ReadyLoop:
         self.kick()
 
     def receive(self, messages: list[Message]) -> None:
-        """Take messages from peers."""
+        """Process messages from peers."""
         if self.stopped:
             return
         try:
@@ -195,7 +209,7 @@ class ReadyLoop:
         self.drive()
 
     def tick(self) -> None:
-        """Let a tick pass."""
+        """Advance the core's clock by one tick, and retry reads that have timed out."""
         if not self.stopped:
             self._ticks += 1
             self._ask_again()
@@ -203,7 +217,7 @@ class ReadyLoop:
             self.drive()
 
     def _ask_again(self) -> None:
-        """Start reads anew whose round was not answered: it was lost, or no leader was known."""
+        """Requeue the reads whose round got no response, because a message was lost or no leader was known."""
         late = [
             mark for mark, (since, _) in self._rounds.items() if self._ticks - since >= _READ_PATIENCE_TICKS
         ]
@@ -211,7 +225,7 @@ class ReadyLoop:
             self._reads += self._rounds.pop(mark)[1]
 
     def kick(self) -> None:
-        """Drive soon: once for all that comes in during this turn of the event loop."""
+        """Schedule one call of ``drive()`` for everything that arrives during this iteration of the event loop."""
         if not self._kicked:
             self._kicked = True
             self._loop.call_soon(self._kicked_now)
@@ -221,15 +235,18 @@ class ReadyLoop:
         self.drive()
 
     def pause_applying(self, *, paused: bool) -> None:
-        """Keep the machine as it is, so that a thread can read it, or go on. Heartbeats and writes never pause."""
+        """Pause or resume applying entries, so that a thread can read the state machine while it is unchanged.
+
+        Heartbeats and WAL writes continue during the pause.
+        """
         self._paused = paused
         self.core.pause_applying(paused=paused)
         self.kick()
 
     def between_writes(self, action: Callable[[], None]) -> None:
-        """Call action as soon as no write is under way: now, or right after the present one.
+        """Call ``action`` as soon as no write is in progress, which may be immediately.
 
-        If it fails, the node stops.
+        If it raises an exception, the node stops.
         """
         if self._busy:
             self._held.append(action)
@@ -242,7 +259,10 @@ class ReadyLoop:
                 self._stop(error)
 
     def compact(self, index: int) -> int:
-        """Drop the entries up to index from the log, in between_writes(); return the bytes that will be given back."""
+        """Drop the log entries up to ``index``, and return the bytes that will be freed.
+
+        Call this only from an action passed to ``between_writes()``.
+        """
         return self._writer.compact(self.machine.shard, index, self._compacted)
 
     def _compacted(self, error: Exception | None) -> None:
@@ -252,7 +272,10 @@ class ReadyLoop:
     # --- driving ------------------------------------------------------------------------------------------
 
     def drive(self) -> None:
-        """Do all that the core wants done now."""
+        """Process the core's pending work.
+
+        While this shard waits for a write, send only heartbeats and their replies.
+        """
         if self.stopped:
             return
         try:
@@ -284,14 +307,15 @@ class ReadyLoop:
                 return
             self._finish(ready)
             if time.perf_counter() > until:
-                self.kick()  # a long tail is being applied: let heartbeats and clients in between
+                # A long backlog is being applied. Yield, so that heartbeats and clients are not starved.
+                self.kick()
                 return
 
     def _begin_install(self, ready: Ready, point: SnapshotPoint) -> None:
-        """Treat a snapshot like a slow write: this shard's answers wait for it, and the event loop goes on."""
+        """Start to install a snapshot. As with a slow write, this shard waits for it while the event loop continues."""
 
         def installed() -> None:
-            if self._writer.is_busy:  # for another shard
+            if self._writer.is_busy:  # The writer is busy with another shard's write.
                 self._writer.after_write(installed)
                 return
             if self.stopped:
@@ -313,7 +337,10 @@ class ReadyLoop:
             notify()
 
     def _write(self, ready: Ready) -> bool:
-        """Store a batch; return whether it is durable now, else _written is called once it is."""
+        """Write a Ready's entries and hard state, and return whether they are already durable.
+
+        If they are not, ``_written`` is called when the write completes.
+        """
         self.writes += 1
         write = ShardWrite(self.machine.shard, ready.entries, ready.hard or self.core.hard_state)
         done = self._writer.submit(write, lambda error: self._written(ready, error))
@@ -331,14 +358,14 @@ class ReadyLoop:
             self._finish(ready)
             held, self._held = self._held, []
             for action in held:
-                self.between_writes(action)  # the one before may have begun another write
+                self.between_writes(action)  # The previous action may have started another write.
         except Exception as failure:  # noqa: BLE001 - see _stop
             self._stop(failure)
             return
         self.drive()
 
     def _hand_in(self) -> None:
-        """Give the core everything that was asked since it last looked: one entry each, one append for all."""
+        """Pass the queued requests to the core: all proposals as one append, and all reads as one ReadIndex round."""
         if self._proposals and self._is_gathered():
             proposals, self._proposals = self._proposals, []
             self._proposed_bytes, self._expected = 0, len(proposals) + len(self._waiting)
@@ -365,7 +392,7 @@ class ReadyLoop:
     def _finish(self, ready: Ready) -> None:
         self._send(ready.messages)
         if self._paused:
-            ready.committed = []  # the core hands them out again
+            ready.committed = []  # The core returns these entries again in a later Ready.
         if ready.committed:
             self._apply(ready.committed)
         for read in ready.reads:
@@ -378,7 +405,10 @@ class ReadyLoop:
                 answer(Outcome())
 
     def _apply(self, entries: list[Entry]) -> None:
-        """Apply entries for one slice, and take the rest off the list: each may have to make a partition's file."""
+        """Apply entries for at most about one time slice, and remove those that were not applied from ``entries``.
+
+        The time is limited because any entry may have to create a partition's file.
+        """
         machine, waiting = self.machine, self._waiting
         told: list[tuple[Answer, Outcome]] = []
         normal, now = EntryKind.NORMAL, time.perf_counter()
@@ -390,7 +420,8 @@ class ReadyLoop:
                 self.commit_seconds.observe(now - since)
                 told.append((answer, outcome if mine else NOT_LEADER))
             if not entry.index % _ENTRIES_A_LOOK and time.perf_counter() > now + SLICE_S:
-                del entries[entry.index - entries[0].index + 1 :]  # the core hands them out again
+                # The core returns these entries again in a later Ready.
+                del entries[entry.index - entries[0].index + 1 :]
                 break
         self.applied, self.applied_term = entries[-1].index, entries[-1].term
         for answer, outcome in told:
@@ -401,7 +432,8 @@ class ReadyLoop:
     def _change_membership(self, entry: Entry) -> Outcome:
         try:
             change = ConfigChange.decode(entry.data)
-        except ValueError as error:  # its leader could read it
+        # The leader that proposed it could decode it, so this node must be too old.
+        except ValueError as error:
             raise too_old(f"entry {entry.index} ({error})", NEWEST + 1) from error
         try:
             self.core.apply_change(change)
@@ -411,7 +443,10 @@ class ReadyLoop:
         return Outcome("", 1)
 
     def _leadership_changed(self) -> None:
-        """Tell everyone who waits for this leader's proposals that it no longer leads; some may be committed yet."""
+        """Notify the listeners if this node is the leader. Otherwise, answer all pending requests with UNKNOWN.
+
+        The pending proposals may still be committed by the next leader.
+        """
         if self.core.leads:
             for notify in self.on_elected:
                 notify()
@@ -427,13 +462,16 @@ class ReadyLoop:
     # --- ending -------------------------------------------------------------------------------------------
 
     def _stop(self, error: Exception) -> None:
-        """Stop for good. The disk failed, memory ran out, or a rule that safety rests on is broken: what was done half
-        must not be done again, and going on could only lose more. The other members go on."""
+        """Stop permanently after a disk failure, a lack of memory or a violated invariant.
+
+        Half-finished work must not be repeated, and continuing could only lose more data. The other members
+        keep running.
+        """
         self.close()
         self._fail(failure_of(error))
 
     def close(self) -> None:
-        """Stop: nothing more is taken, written or answered, save that everyone who waits is told UNKNOWN."""
+        """Stop accepting and writing, and answer the pending proposals and unconfirmed reads with UNKNOWN."""
         if self.stopped:
             return
         self.stopped = True

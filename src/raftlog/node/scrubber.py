@@ -1,4 +1,4 @@
-"""Verifies in the background the messages that a start did not read, so that damage is found while copies exist."""
+"""Verifies in the background the files that startup did not read, to find corruption while good replicas exist."""
 
 from __future__ import annotations
 
@@ -16,7 +16,11 @@ log = logging.getLogger("raftlog")
 
 
 async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]) -> None:
-    """Read one file at a time in a thread, and leave the disk to others for as long again. fail: stops the node."""
+    """Verify one file at a time in a thread, and after each one leave the disk idle for as long as it took.
+
+    Args:
+        fail: Stops the node with an error.
+    """
     try:
         while files:
             began = time.monotonic()
@@ -31,6 +35,6 @@ async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]
 
 
 def _verify(file: PartitionFile) -> None:
-    # Retention may have removed it.
+    # Retention may have deleted the file.
     with contextlib.suppress(FileNotFoundError), file.path.open("rb") as opened:
         file.verify(opened.fileno(), 0, file.length)

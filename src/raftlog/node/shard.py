@@ -1,4 +1,4 @@
-"""One Raft group on this node: its core, its state, its snapshots, and its leader's chores."""
+"""This node's replica of one Raft group: its core, state machine and snapshots, and the leader's periodic tasks."""
 
 from __future__ import annotations
 
@@ -36,16 +36,19 @@ log = logging.getLogger("raftlog")
 _SNAPSHOT_PATIENCE_S: Final = 60.0
 _APPEND_BYTES_MAX: Final = 512 << 10
 _APPLYING_BYTES_MAX: Final = 512 << 10
-"""Applied at a time. That may be 7,000 batches, and heartbeats wait for them."""
+"""The limit on the bytes applied at a time. They can amount to 7,000 record batches, which delay heartbeats."""
 _FIRST: Final = 1
-"""The index of the snapshot that every founding node begins with: the first membership."""
+"""The index of the snapshot with which every founding node starts. It holds the initial membership."""
 
 
 @dataclass(frozen=True, slots=True)
 class ShardFiles:
-    """A shard's folder, restored. point: where its newest snapshot stands, which machine holds.
+    """A shard's state as restored from its directory.
 
-    version: the one that this snapshot needs.
+    Attributes:
+        machine: The state machine, restored from the newest snapshot.
+        point: The position of that snapshot in the log.
+        version: The command version that the snapshot requires.
     """
 
     folder: Path
@@ -56,7 +59,10 @@ class ShardFiles:
 
 
 def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> ShardFiles:
-    """Restore a shard's newest snapshot, or give a founder its first. Raises RaftlogError. O(files' indexes)."""
+    """Restore a shard's newest snapshot, or create the initial snapshot on a founding node.
+
+    Raises RaftlogError. The cost is linear in the size of the partition files' indexes.
+    """
     folder = config.data_dir / "shards" / str(number) if number else config.data_dir
     machine = StateMachine(folder / "topics", files_open_max, number, config.shards)
     snapshots = SnapshotFolder(
@@ -83,7 +89,12 @@ def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> Shard
 
 
 class Shard:
-    """A running shard. writer, peers, pulls: shared by all of a node. fail: stops the node."""
+    """A running shard. All shards of a node share ``writer``, ``peers`` and ``pulls``.
+
+    Args:
+        pulls: Limits how many snapshot requests from followers are served concurrently.
+        fail: Stops the node with an error.
+    """
 
     def __init__(
         self,
@@ -130,7 +141,8 @@ class Shard:
 
     def _core(self, writer: LogWriter) -> RawNode:
         config, storage = self._config, writer.wal.logs[self.number]
-        # What is under way to a follower is what it must work through before it hears of anything else.
+        # A follower must process everything in flight before it sees any later message, so the shards divide
+        # one budget.
         window = max(_APPEND_BYTES_MAX, (4 << 20) // config.shards)
         return RawNode(
             Settings(
@@ -151,7 +163,7 @@ class Shard:
         )
 
     def in_sync(self) -> list[int]:
-        """Return the members that are heard from; a follower knows only of itself and the leader."""
+        """Return the members that have responded recently. A follower returns only itself and the leader."""
         core = self.core
         if core.leads:
             return sorted(
@@ -164,7 +176,7 @@ class Shard:
     # --- peers --------------------------------------------------------------------------------------------
 
     def receive(self, messages: list[Message]) -> None:
-        """Take messages from a peer; a snapshot is first fetched."""
+        """Process messages from a peer. A snapshot is downloaded before its message is passed to the core."""
         plain: list[Message] = []
         for message in messages:
             if message.kind == Kind.SNAPSHOT and message.snapshot is not None:
@@ -174,7 +186,7 @@ class Shard:
         self.ready_loop.receive(plain)
 
     def unreachable(self, node: int) -> None:
-        """Note that a message to a peer was lost."""
+        """Report to the core that a message to a peer was lost."""
         self.core.report_unreachable(node)
         progress, link = self.core.progress().get(node), self._peers.links.get(node)
         if (
@@ -187,7 +199,7 @@ class Shard:
     # --- time ---------------------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """Let a tick pass. Raises StorageError."""
+        """Advance the clock by one tick, and run the periodic tasks. Raises StorageError."""
         self._note_active()
         self.ready_loop.tick()
         if self.ready_loop.stopped or self.ready_loop.is_installing:
@@ -198,7 +210,7 @@ class Shard:
         self._watch_snapshots()
 
     def _note_active(self) -> None:
-        """Remember who is active: each quorum check clears that flag until the member's next reply."""
+        """Remember which members are active, because each quorum check clears the flag until their next reply."""
         self._ticks += 1
         if self.core.leads:
             until = self._ticks + self._config.tick("election_ticks")
@@ -207,7 +219,10 @@ class Shard:
                     self._in_sync_until[node] = until
 
     def _expire_records(self) -> None:
-        """Now and then, have all members delete what is beyond its retention by the leader's clock, and compact."""
+        """On the leader, periodically propose to delete records past their retention, and start compaction.
+
+        The command carries the leader's time, so that all members delete the same records.
+        """
         if self.core.leads and time.monotonic() >= self._next_expiry:
             self._next_expiry = time.monotonic() + self._config.kafka.retention_check_s
             now_ms = int(time.time() * 1000)
@@ -220,7 +235,7 @@ class Shard:
         async def commit(command: bytes) -> Outcome:
             if refusal := self._peers.version.refusal(Version.COMPACTION):
                 return Outcome(refusal)
-            if self.core.term != term:  # another leader may have compacted meanwhile
+            if self.core.term != term:  # Another leader may have compacted in the meantime.
                 return NOT_LEADER
             return await self.ready_loop.commit(command)
 
@@ -229,7 +244,7 @@ class Shard:
     # --- snapshots ----------------------------------------------------------------------------------------
 
     def _watch_snapshots(self) -> None:
-        """Report a snapshot as lost that a follower has not answered for long, so that it is sent again."""
+        """Report a snapshot as lost if the follower has not responded to it in time, so that it is sent again."""
         now = time.monotonic()
         if not self.core.leads:
             self._snapshot_since.clear()
@@ -241,12 +256,15 @@ class Shard:
                 self.snapshot_lost(node)
 
     def snapshot_lost(self, node: int) -> None:
-        """Note that a follower did not get the snapshot that it was offered."""
+        """Report to the core that a follower did not receive the snapshot that it was offered."""
         self._snapshot_since.pop(node, None)
         self.core.report_snapshot(node, sent=False)
 
     def _snapshot_fetched(self, message: Message) -> None:
-        """Offer the core a snapshot whose messages are here; if it takes it, the install begins at once."""
+        """Pass a snapshot to the core once its files are downloaded.
+
+        If the core accepts it, the install starts at once.
+        """
 
         def offer() -> None:
             self.ready_loop.receive([message])
@@ -262,7 +280,7 @@ class Shard:
     # --- stopping -----------------------------------------------------------------------------------------
 
     def step_aside(self) -> bool:
-        """Begin to hand leadership to the follower that is furthest; return whether there is anything to wait for."""
+        """Start a leadership transfer to the most up-to-date active voter. Return whether one was started."""
         others = [
             (progress.match, node)
             for node, progress in self.core.progress().items()
@@ -275,7 +293,7 @@ class Shard:
         return True
 
     def halt(self) -> None:
-        """Take, write and answer nothing more."""
+        """Cancel compaction, and stop accepting, writing and answering requests."""
         if self._compaction is not None:
             self._compaction.cancel()
         self.ready_loop.close()
