@@ -1,6 +1,6 @@
-"""The records inside a batch: decompressing them, reading them, and making a batch of some of them.
+"""Decompresses and parses the records inside a batch, and builds a batch from a subset of them.
 
-Most producers' bytes are stored without a look inside, so nothing here trusts them.
+Most batches are stored without their records being inspected, so this module treats them as untrusted input.
 Source: kafka.apache.org/documentation, "Record Batch" and "Record".
 """
 
@@ -20,7 +20,7 @@ from raftlog.errors import ProtocolError
 from raftlog.store.record_batch import APPEND_TIME, CODEC, CONTROL, HEAD_BYTES, ZSTD, parse
 
 UNPACKED_MAX: Final = 64 << 20
-"""No more of a batch is unpacked: a few bytes may stand for gigabytes."""
+"""The limit on the decompressed size of a batch. A few compressed bytes can expand to gigabytes."""
 _RECORDS_MAX: Final = 1_000_000
 _LENGTH_AT, _CRC_AT, _CHECKED_AT, _FLAGS_AT, _FIRST_TIME_AT, _MAX_TIME_AT, _COUNT_AT = (
     8,
@@ -33,11 +33,16 @@ _LENGTH_AT, _CRC_AT, _CHECKED_AT, _FLAGS_AT, _FIRST_TIME_AT, _MAX_TIME_AT, _COUN
 )
 _NONE, _GZIP, _SNAPPY, _LZ4 = range(ZSTD)
 _XERIAL, _XERIAL_HEAD_BYTES = b"\x82SNAPPY\0", 16
-"""Java's clients send snappy as blocks behind this header; librdkafka sends one bare block."""
+"""Java clients send snappy as a series of blocks after this header. librdkafka sends a single raw block."""
 
 
 class BatchRecord(NamedTuple):
-    """One record. is_tombstone: its value is null. data: all its bytes, which are valid under the same header."""
+    """One record of a batch.
+
+    Attributes:
+        is_tombstone: Whether its value is null.
+        data: The encoded record. It can be copied into a batch with the same base offset and first timestamp.
+    """
 
     offset: int
     timestamp: int
@@ -52,7 +57,7 @@ def is_packed(batch: bytes) -> bool:
 
 
 def unpacked(batch: bytes) -> bytes:
-    """Return the bytes of a batch's records, UNPACKED_MAX at most. Raises ProtocolError."""
+    """Return a batch's decompressed records, up to UNPACKED_MAX bytes. Raises ProtocolError."""
     data, codec = batch[HEAD_BYTES:], batch[_FLAGS_AT] & CODEC
     try:
         if codec == _GZIP:
@@ -85,7 +90,11 @@ def _from_snappy(data: bytes) -> bytes:
 
 
 def records_of(batch: bytes, data: bytes) -> Iterator[BatchRecord]:
-    """Yield a batch's records. data: what unpacked() returned. Raises ProtocolError at the first invalid one."""
+    """Yield a batch's records. Raises ProtocolError at the first invalid one.
+
+    Args:
+        data: The result of ``unpacked(batch)``.
+    """
     head, flags = parse(batch), batch[_FLAGS_AT]
     if flags & CONTROL or head.records > _RECORDS_MAX:
         raise ProtocolError("a batch contains control records or too many records")
@@ -107,7 +116,7 @@ def records_of(batch: bytes, data: bytes) -> Iterator[BatchRecord]:
 
 
 def headers_of(record: BatchRecord) -> Iterator[bytes]:
-    """Yield the keys of a record's headers. Raises ProtocolError unless its fields fill it exactly."""
+    """Yield the keys of a record's headers. Raises ProtocolError if its fields do not match its length exactly."""
     data = record.data
     at = _varint(data, 0)[1] + 1
     for _ in ("timestamp", "offset"):
@@ -128,16 +137,16 @@ def headers_of(record: BatchRecord) -> Iterator[bytes]:
 
 
 def with_only(batch: bytes, kept: Sequence[BatchRecord]) -> bytes:
-    """Return a batch with only some of its records, maybe none. It still spans the same offsets."""
+    """Return a copy of the batch with only the ``kept`` records, which may be none. It spans the same offsets."""
     head, data = bytearray(batch[:HEAD_BYTES]), b"".join(record.data for record in kept)
     codec = head[_FLAGS_AT] & CODEC if kept else _NONE
     if codec == ZSTD:
         data = zstandard.ZstdCompressor().compress(data)
-    elif codec != _NONE:  # clients disagree on the framing of snappy and lz4; all read gzip
+    elif codec != _NONE:  # Clients disagree on the framing of snappy and lz4, but all of them read gzip.
         codec, data = _GZIP, gzip.compress(data, compresslevel=1, mtime=0)
     head[_FLAGS_AT] = head[_FLAGS_AT] & ~CODEC | codec
     struct.pack_into(">i", head, _LENGTH_AT, HEAD_BYTES - 12 + len(data))
-    if kept:  # an empty batch keeps its time, or retention would take it at once
+    if kept:  # An empty batch keeps its timestamp, because retention would otherwise delete it at once.
         struct.pack_into(">q", head, _MAX_TIME_AT, max(record.timestamp for record in kept))
     struct.pack_into(">i", head, _COUNT_AT, len(kept))
     struct.pack_into(">I", head, _CRC_AT, crc32c(data, crc32c(head[_CHECKED_AT:])))
@@ -145,7 +154,7 @@ def with_only(batch: bytes, kept: Sequence[BatchRecord]) -> bytes:
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:
-    """Return the zigzag number at `at`, and where it ends."""
+    """Return the zigzag-encoded varint at ``at``, and the position after it."""
     value = 0
     for count, byte in enumerate(data[at : at + 10]):
         value |= (byte & 0x7F) << 7 * count

@@ -1,4 +1,8 @@
-"""What a log entry asks of the state machine, and what it answers. The first byte says which command it is."""
+"""The encoding of the state machine's commands, and the type of their outcomes.
+
+The first byte of a command is its CommandCode. The docstring of each function that builds a command describes
+what happens when the command is applied.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +13,11 @@ from enum import IntEnum
 from typing import Any, Final, NamedTuple
 
 NAME_MAX: Final = 249
-"""Longest topic name, as in Kafka."""
+"""The maximum length of a topic name, as in Kafka."""
 
 
 class CommandCode(IntEnum):
-    """The commands. 0 and the empty entry do nothing. Before you add or change one, read versions.py."""
+    """The command codes. An empty entry is a no-op. Read versions.py before you add or change a command."""
 
     NOTHING = 0
     APPEND = 1
@@ -37,7 +41,7 @@ class CommandCode(IntEnum):
 
 
 class CompactionStep(IntEnum):
-    """The steps of a pass (node/compactor.py)."""
+    """The steps of a compaction pass (see node/compactor.py)."""
 
     SEAL = 1
     STAGE = 2
@@ -46,14 +50,19 @@ class CompactionStep(IntEnum):
 
 
 class Outcome(NamedTuple):
-    """How a command ended. error: "" or one word of what went wrong. value: an offset, an id, or 1 for done."""
+    """The result of a command.
+
+    Attributes:
+        error: "" on success. Otherwise the name of a Kafka error code, or an error message.
+        value: Depending on the command, an offset, an id, or 1 if the command took effect.
+    """
 
     error: str = ""
     value: int = 0
 
 
 class Listing(NamedTuple):
-    """What the catalog says of a topic. folder: tells it from an earlier topic of the same name."""
+    """A topic's entry in the catalog. ``folder`` distinguishes it from an earlier topic of the same name."""
 
     folder: str
     partitions: int
@@ -72,17 +81,20 @@ def append(topic: bytes, partition: int, batch: bytes) -> bytes:
 
 
 def append_many(topic: bytes, partition: int, batches: Iterable[bytes | bytearray]) -> bytes:
-    """Append batches that name no producer, as if one by one. The outcome is that of the first."""
+    """Append batches that have no producer id, as if one by one. The outcome is the first batch's offset."""
     return b"".join((_APPEND.pack(CommandCode.APPEND_MANY, len(topic), partition), topic, *batches))
 
 
 def unless_first(topic: bytes, partition: int, command: bytes) -> bytes:
-    """Refuse a command that appends a batch as out of order if the partition never had one. See read_append()."""
+    """Wrap an append command, so that it fails with OUT_OF_ORDER_SEQUENCE_NUMBER if it would be the partition's first.
+
+    ``read_append()`` decodes the wrapper.
+    """
     return _APPEND.pack(CommandCode.UNLESS_FIRST, len(topic), partition) + topic + command
 
 
 def read_append(data: bytes) -> tuple[bytes, int, memoryview]:
-    """Return topic, partition and batches of either command, the batches without copying them."""
+    """Return the topic, partition and payload of an APPEND, APPEND_MANY or UNLESS_FIRST. The payload is not copied."""
     _, length, partition = _APPEND.unpack_from(data)
     at = _APPEND.size + length
     return data[_APPEND.size : at], partition, memoryview(data)[at:]
@@ -97,24 +109,28 @@ def _about_topic(code: CommandCode, topic: bytes, number: int = 0, argument: obj
 
 
 def create_topic(topic: bytes, partitions: int, settings: Mapping[str, int | None] | None = None) -> bytes:
-    """Make a topic; nothing happens when it is there. settings: see store/topic.py."""
+    """Create a topic, unless it already exists. The settings are listed in store/topic.py."""
     return _about_topic(CommandCode.CREATE_TOPIC, topic, partitions, settings or None)
 
 
 def create_sharded_topic(
     topic: bytes, partitions: int, settings: Mapping[str, int | None], settled: int
 ) -> bytes:
-    """Make a topic, unless one was deleted after `settled`, a version of the catalog that all shards have."""
+    """Create a topic, unless any topic was deleted after ``settled``, a catalog version that all shards have."""
     return _about_topic(CommandCode.CREATE_SHARDED_TOPIC, topic, partitions, [settings, settled])
 
 
 def follow_catalog(since: int, version: int, changes: Mapping[str, Listing | None]) -> bytes:
-    """Take a shard from one version of the catalog to a later one. changes: by topic; None deletes it."""
+    """Move a shard's catalog from version ``since`` to ``version``.
+
+    Args:
+        changes: The new listing of each changed topic, or None for a deleted topic.
+    """
     return _about_topic(CommandCode.FOLLOW_CATALOG, b"", 0, [since, version, changes])
 
 
 def grow_topic(topic: bytes, partitions: int) -> bytes:
-    """Give a topic more partitions, so many in all."""
+    """Increase a topic's partition count to ``partitions``."""
     return _about_topic(CommandCode.GROW_TOPIC, topic, partitions)
 
 
@@ -124,24 +140,24 @@ def delete_topic(topic: bytes) -> bytes:
 
 
 def configure_topic(topic: bytes, changes: Mapping[str, int | None]) -> bytes:
-    """Change settings of a topic; None goes back to the default."""
+    """Change a topic's settings. A value of None resets a setting to its default."""
     return _about_topic(CommandCode.CONFIGURE_TOPIC, topic, 0, changes)
 
 
 def delete_records(topic: bytes, partition: int, offset: int) -> bytes:
-    """Delete the records before an offset, all for -1. The outcome is the first offset that is kept."""
+    """Delete the records before ``offset``, or all records if it is -1. The outcome is the new log start offset."""
     return _about_topic(CommandCode.DELETE_RECORDS, topic, partition, offset)
 
 
 def expire_records(now_ms: int) -> bytes:
-    """Delete from all topics what their retention no longer covers at this time of the leader's clock."""
+    """Delete the records of all topics that are past their retention at ``now_ms``, which is the leader's time."""
     return _about_topic(CommandCode.EXPIRE_RECORDS, b"", 0, now_ms)
 
 
 def made_unique(command: bytes, number: int) -> bytes:
-    """Return one of the commands above with the same effect, but with bytes that only this number gives it.
+    """Return a topic command with the same effect, whose bytes are unique to ``number``.
 
-    The number follows the JSON argument in binary, as spaces and tabs, which every version skips.
+    The number is appended to the JSON argument in binary, as spaces and tabs, which every version ignores.
     """
     _, length, _ = _TOPIC.unpack_from(command)
     argument = b"" if len(command) > _TOPIC.size + length else b"null"
@@ -149,7 +165,7 @@ def made_unique(command: bytes, number: int) -> bytes:
 
 
 def read_topic(data: bytes) -> tuple[bytes, int, Any]:
-    """Return topic, number and further argument of one of the commands above. Raises ValueError."""
+    """Return the topic, the number and the JSON argument of a topic command. Raises ValueError."""
     _, length, number = _TOPIC.unpack_from(data)
     end = _TOPIC.size + length
     return data[_TOPIC.size : end], number, json.loads(data[end:] or b"null")
@@ -158,19 +174,23 @@ def read_topic(data: bytes) -> tuple[bytes, int, Any]:
 def compact(
     topic: bytes, partition: int, folder: str, step: CompactionStep, argument: object, batches: bytes
 ) -> bytes:
-    """Take a step of compaction. folder: the topic's, which tells it from a later topic of the same name."""
+    """Perform one step of compaction.
+
+    Args:
+        folder: The name of the topic's directory, which distinguishes it from a later topic of the same name.
+    """
     return _about_topic(CommandCode.COMPACT, topic, partition, [folder, step, argument]) + b"\n" + batches
 
 
 def read_compact(data: bytes) -> tuple[bytes, int, str, CompactionStep, Any, bytes]:
-    """Return what compact() was given. Raises ValueError."""
+    """Return the arguments that were passed to ``compact()``. Raises ValueError."""
     end = data.index(b"\n", _TOPIC.size)
     topic, partition, (folder, step, argument) = read_topic(data[:end])
     return topic, partition, folder, CompactionStep(step), argument, data[end + 1 :]
 
 
 def raise_version(version: int) -> bytes:
-    """Tell all members that each understands a version. It changes no state, so earlier versions may skip it."""
+    """Announce that every member supports a command version. No state changes, so older versions can skip it."""
     return bytes((CommandCode.RAISE_VERSION,)) + version.to_bytes(2)
 
 
@@ -180,13 +200,16 @@ def kv_set(key: bytes, value: bytes) -> bytes:
 
 
 def kv_cas(key: bytes, expected: bytes | None, value: bytes) -> bytes:
-    """Write a register if it holds `expected` (None: if there is none)."""
+    """Write a register if its value is ``expected``. None expects that the register does not exist."""
     length = -1 if expected is None else len(expected)
     return _KV.pack(CommandCode.KV_CAS, len(key), length) + key + (expected or b"") + value
 
 
 def read_kv(data: bytes) -> tuple[bytes, bytes | None, bytes]:
-    """Return key, expected value (None for a plain write or an absent one) and new value."""
+    """Return the key, the expected value and the new value of a register command.
+
+    The expected value is None for KV_SET, and for a KV_CAS that expects the register not to exist.
+    """
     code, key_length, length = _KV.unpack_from(data)
     at = _KV.size + key_length
     key = data[_KV.size : at]

@@ -1,8 +1,11 @@
-"""What the log says of consumer groups: who is a member of which generation, who owns what, what was committed.
+"""The replicated state of consumer groups: generations, members, partition assignments and committed offsets.
 
-Each generation and each assignment is an entry, so no two leaders ever begin the same generation, and an offset is
-taken only from a member of the generation in force: the log's order decides, not what a leader remembers. Times come
-with the commands, since nothing here may look at a clock. Commands are JSON behind one byte: they are few.
+Every generation and every assignment is a log entry. Two Raft leaders can therefore never start the same
+generation, and offsets are accepted only from members of the current generation. The order of the log
+decides, and not the state in a leader's memory.
+
+Commands carry their own timestamps, because the state machine must not read a clock. They are infrequent, so
+they are encoded as JSON after the command code.
 """
 
 from __future__ import annotations
@@ -17,13 +20,18 @@ from raftlog.store.commands import CommandCode, Outcome
 
 GROUPS_MAX: Final = 10_000
 NO_GENERATION: Final = -1
-"""The generation of a consumer that assigns partitions to itself and only keeps its offsets here."""
+"""The generation sent by a consumer that assigns its own partitions and uses the group only to store offsets."""
 
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A member. instance: its static name, None for a dynamic one (KIP-345). protocols: its ways to assign
-    partitions, the dearest first, each with what it tells the one that assigns."""
+    """A member of a consumer group.
+
+    Attributes:
+        instance: The group.instance.id of a static member (KIP-345), or None for a dynamic member.
+        protocols: The assignment protocols that it supports, in order of preference, each with its metadata
+            for the group leader.
+    """
 
     id: str
     instance: str | None
@@ -35,12 +43,12 @@ class Member:
     assignment: bytes = b""
 
     def metadata(self, protocol: str) -> bytes:
-        """Return what it says under a protocol, b"" when it does not speak it."""
+        """Return the member's metadata for a protocol, or b"" if it does not support that protocol."""
         return dict(self.protocols).get(protocol, b"")
 
 
 class Committed(NamedTuple):
-    """A committed offset. at_ms: when, by the leader's clock."""
+    """A committed offset. ``at_ms`` is the time of the commit by the Raft leader's clock."""
 
     offset: int
     epoch: int
@@ -50,7 +58,7 @@ class Committed(NamedTuple):
 
 @dataclass(slots=True)
 class Group:
-    """A group. assigned: whether its leader has handed out partitions in this generation."""
+    """A consumer group. ``assigned`` is set once the group leader has assigned partitions in this generation."""
 
     generation: int = 0
     protocol_type: str = ""
@@ -70,22 +78,22 @@ def _command(*parts: object) -> bytes:
 
 
 def begin(name: str, group: Group, at_ms: int) -> bytes:
-    """Begin group's generation with its members, none of whom owns anything yet."""
+    """Start a new generation with the members of ``group``, which have no assignments yet."""
     return _command("begin", name, _group_state(replace(group, offsets={}, empty_since_ms=at_ms)))
 
 
 def assign(name: str, generation: int, assignments: dict[str, bytes]) -> bytes:
-    """Give each member of a generation its partitions."""
+    """Set the partition assignment of each member of a generation."""
     return _command("assign", name, generation, {key: _text(value) for key, value in assignments.items()})
 
 
 def replace_member(name: str, generation: int, old: str, member: Member) -> bytes:
-    """Let a static member that was started again take its own place, under its new id."""
+    """Replace the old member id of a restarted static member with its new one, keeping its assignment."""
     return _command("replace", name, generation, old, _member_state(member))
 
 
 def commit(name: str, generation: int, member: str, offsets: dict[tuple[str, int], Committed]) -> bytes:
-    """Commit offsets as a member of a generation, or as nobody with NO_GENERATION."""
+    """Commit offsets as a member of a generation, or as a standalone consumer with NO_GENERATION."""
     return _command("commit", name, generation, member, offsets_state(offsets))
 
 
@@ -95,12 +103,12 @@ def delete(name: str) -> bytes:
 
 
 def forget(name: str, partitions: Iterable[tuple[str, int]]) -> bytes:
-    """Remove a group's offsets of some partitions."""
+    """Delete a group's committed offsets for the given partitions."""
     return _command("forget", name, list(partitions))
 
 
 def expire(at_ms: int, retention_ms: int) -> bytes:
-    """Remove the offsets that nobody has used for retention_ms."""
+    """Delete the offsets of groups without members that have been unused for ``retention_ms``."""
     return _command("expire", at_ms, retention_ms)
 
 
@@ -108,18 +116,17 @@ def expire(at_ms: int, retention_ms: int) -> bytes:
 
 
 class ConsumerGroups:
-    """All groups, by name. Changed only by applying entries."""
+    """All consumer groups, by name. Only applying log entries changes them."""
 
     def __init__(self, state: dict[str, Any] | None = None) -> None:
         self.groups: dict[str, Group] = {name: _group(raw) for name, raw in (state or {}).items()}
 
     def state(self) -> dict[str, Any]:
-        """Return everything as JSON values, for a snapshot."""
+        """Return the state as JSON values, for a snapshot."""
         return {name: _group_state(group) for name, group in self.groups.items()}
 
     def apply(self, data: bytes) -> Outcome:
-        """Do what a command says. Raises ValueError, KeyError or TypeError for one that makes no sense, which then
-        changes nothing."""
+        """Apply a group command. A malformed one changes nothing and raises ValueError, KeyError or TypeError."""
         kind, *parts = json.loads(data[1:])
         if kind == "expire":
             at_ms, retention_ms = map(int, parts)
@@ -174,11 +181,11 @@ class ConsumerGroups:
         return Outcome("", 1)
 
     def has_room_for(self, name: str) -> bool:
-        """Whether a group exists or may be made."""
+        """Return whether the group exists, or can be created without exceeding GROUPS_MAX."""
         return name in self.groups or len(self.groups) < GROUPS_MAX
 
     def store(self, name: str, offsets: dict[tuple[str, int], Committed]) -> None:
-        """Keep offsets whose commit was accepted."""
+        """Store offsets whose commit was accepted, creating the group if necessary."""
         self.groups.setdefault(name, Group()).offsets.update(offsets)
 
     def _delete(self, name: str, group: Group) -> Outcome:
@@ -188,10 +195,11 @@ class ConsumerGroups:
         return Outcome("", 1)
 
     def expired(self, at_ms: int, retention_ms: int) -> dict[str, list[tuple[str, int]]]:
-        """Return the offsets that are kept no longer, by group; a group with none left is listed as well.
+        """Return the partitions whose offsets have expired, by group. Groups without members or offsets are listed too.
 
-        An offset lives while its group has members, and retention_ms after that or after its own commit,
-        whichever is later (KIP-211). O(groups without members and their offsets).
+        An offset is kept while its group has members. It expires ``retention_ms`` after the group became
+        empty or after it was committed, whichever is later (KIP-211). O(groups + offsets of groups without
+        members).
         """
         expired: dict[str, list[tuple[str, int]]] = {}
         for name, group in self.groups.items():
@@ -217,14 +225,14 @@ class ConsumerGroups:
         return Outcome("", len(expired))
 
     def topic_deleted(self, topic: str) -> None:
-        """Forget what was committed for a topic that is gone."""
+        """Delete all offsets that were committed for a deleted topic."""
         for group in self.groups.values():
             for key in [key for key in group.offsets if key[0] == topic]:
                 del group.offsets[key]
 
 
 def may_commit(group: Group | None, generation: int, member: str) -> str:
-    """Return why a member of a generation may not commit offsets, "" when it may."""
+    """Return the Kafka error that prevents this member from committing offsets, or "" if it may commit."""
     if generation < 0:
         return "UNKNOWN_MEMBER_ID" if group is not None and group.members else ""
     if group is None or generation != group.generation:
@@ -284,7 +292,7 @@ def offsets_state(offsets: dict[tuple[str, int], Committed]) -> list[list[Any]]:
 
 
 def offsets_from(raw: list[list[Any]]) -> dict[tuple[str, int], Committed]:
-    """Return the offsets that offsets_state() was given."""
+    """Decode the result of ``offsets_state()``."""
     return {(topic, partition): Committed(*committed) for topic, partition, *committed in raw}
 
 

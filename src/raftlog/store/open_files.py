@@ -1,7 +1,8 @@
-"""Open files of partitions: only so many at a time, however many there are.
+"""An LRU cache of file descriptors, which limits how many partition files are open at a time.
 
-When descriptors run out, a node cannot apply the entry that needs one, and neither can any other that is set up alike:
-the cluster would be gone for good. So the file that was used longest ago is closed for the next one.
+A node that runs out of descriptors cannot apply an entry that needs one. Neither can any node with the same
+limits, so the cluster would be down permanently. The least recently used file is therefore closed to make
+room.
 """
 
 from __future__ import annotations
@@ -14,14 +15,15 @@ from pathlib import Path
 from typing import Final
 
 RESERVED: Final = 100
-"""Descriptors for the log, peers, snapshots and the interpreter."""
+"""The number of descriptors reserved for the WAL, peers, snapshots and the interpreter."""
 _LEAST: Final = 32
 
 
 def file_budget(connections: int) -> int:
-    """Let this process open as many files as it may; return how many are for partitions beside those for clients.
+    """Raise the process's open-file limit to its hard limit, and return the number of descriptors for partitions.
 
-    The number is 32 at least, though fewer may be left: clients that are connected then make do with less.
+    The budget leaves room for ``connections`` clients. It is always at least 32, even if that leaves fewer
+    descriptors for clients.
     """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft != hard:
@@ -31,14 +33,14 @@ def file_budget(connections: int) -> int:
 
 
 class OpenFiles:
-    """Descriptors by path, most_open at a time. For one thread; another one opens what it needs for itself."""
+    """Open descriptors by path, at most ``most_open`` at a time. Not thread-safe: other threads open their own."""
 
     def __init__(self, most_open: int = 256) -> None:
         self.most_open = most_open
         self._descriptors: OrderedDict[Path, int] = OrderedDict()
 
     def descriptor(self, path: Path, *, create: bool = False) -> int:
-        """Return a descriptor to read and write a file; good until the next call. Raises OSError."""
+        """Return a read-write descriptor for a file, which is valid until the next call. Raises OSError."""
         known = self._descriptors.get(path)
         if known is not None:
             self._descriptors.move_to_end(path)
@@ -51,7 +53,7 @@ class OpenFiles:
             except OSError as error:
                 if error.errno not in (errno.EMFILE, errno.ENFILE) or not self._descriptors:
                     raise
-                # Others in this process have taken more than their share, and may need some more.
+                # Other parts of the process have used more descriptors than planned, and may need still more.
                 self.most_open = len(self._descriptors) // 2 + 1
                 self.close_down_to(self.most_open - 1)
             else:
@@ -59,7 +61,7 @@ class OpenFiles:
                 return opened
 
     def close_down_to(self, count: int) -> None:
-        """Close the files that were used longest ago, until so many are open."""
+        """Close the least recently used files until at most ``count`` are open."""
         while len(self._descriptors) > count:
             os.close(self._descriptors.popitem(last=False)[1])
 

@@ -1,9 +1,12 @@
-"""One partition's messages on disk: files that only ever grow, because only committed batches reach them.
+"""One partition's messages on disk. Its files are append-only, because only committed batches are written.
 
-That is what makes snapshots cheap: (file, length, checksum) names a state for good. Files are not synced
-here, since the log can rebuild them; a snapshot syncs them before the log lets go of its entries. Old records are
-deleted by moving the partition's start; a file that lies wholly before it is handed back, to be removed later.
-Compaction changes no file either: it fills a new one, which then takes the place of some old ones.
+That makes snapshots cheap, since a file name, a length and a checksum identify the data permanently. Files
+are not synced here, because the Raft log can rebuild them. A snapshot syncs them before the log drops its
+entries.
+
+Old records are deleted by advancing the partition's start offset. Files that lie entirely before it are
+returned to the caller, which deletes them later. Compaction does not modify files either. It writes a new
+file, which then replaces some old ones.
 """
 
 from __future__ import annotations
@@ -24,20 +27,24 @@ from raftlog.store.time_search import Stretch
 from raftlog.store.transaction_index import TransactionIndex
 
 FILE_BYTES: Final = 32 << 20
-"""A file takes no batch once it is this long. The same on every node, so that files are the same too."""
+"""The size at which a file is closed to new batches. It is the same on every node, so that the files match."""
 _READ_BYTES: Final = 64 << 10
 _WRITEBACK_BYTES: Final = 1 << 20
-"""The disk is given a file in steps of this size. Larger ones delay the syncs of the log for longer."""
+"""Writeback is started each time a file grows by this much. Larger steps delay the WAL's syncs for longer."""
 _UNSAVED_BYTES: Final = 1 << 20
-"""The index of the last file is saved once it lacks so much: a start reads less than that of each partition."""
+"""The last file's index is saved again once it is this many bytes behind, which bounds what startup reads."""
 _BUFFER_BYTES: Final = 256 << 10
-"""Taken batches are written once there are so many bytes of them, when one is read, and on every tick."""
+"""Buffered batches are written when they reach this size, before a read, and on every tick."""
 
 
 class Compacted(NamedTuple):
-    """How far compaction has come: no key occurs twice before the offset end. at_ms: when it last caught up.
+    """The progress of compaction in a partition.
 
-    The tombstones before tombstones_end have been the only records of their keys there since tombstones_at_ms.
+    Attributes:
+        end: No key occurs twice before this offset.
+        at_ms: When compaction last caught up with the partition.
+        tombstones_end: Since ``tombstones_at_ms``, each tombstone before this offset has been the only record
+            with its key in that range.
     """
 
     end: int = 0
@@ -47,7 +54,7 @@ class Compacted(NamedTuple):
 
 
 class BatchPlace(NamedTuple):
-    """Where a batch lies, and how many bytes it has."""
+    """The file, byte position and size of a batch."""
 
     file: PartitionFile
     at: int
@@ -55,9 +62,15 @@ class BatchPlace(NamedTuple):
 
 
 class Partition:
-    """A partition's messages. folder: its own. start, end: the first offset kept and the next one to be given.
+    """The messages of one partition.
 
-    open_files: shared by all partitions.
+    Args:
+        folder: The partition's own directory.
+        open_files: The descriptor cache that all partitions of the shard share.
+
+    Attributes:
+        start: The log start offset, before which all records are deleted.
+        end: The log end offset, which the next record gets.
     """
 
     def __init__(self, folder: Path, open_files: OpenFiles) -> None:
@@ -67,20 +80,22 @@ class Partition:
         self.compacted = Compacted()
         self.transactions = TransactionIndex()
         self.on_change: Callable[[Partition], None] | None = None
-        """Told when it has taken a batch, deleted records or was closed."""
+        """Called after batches are appended, after records are deleted, and when the partition is closed."""
         self._sealed = 0
-        """The files before this offset take no more batches."""
+        """The files before this offset accept no more batches."""
         self._staged: list[PartitionFile] = []
-        """The file that compaction is filling, if any."""
+        """The file that compaction is writing, if any."""
         self._files: list[PartitionFile] = []
         self._buffer = bytearray()
 
     # --- writing ------------------------------------------------------------------------------------------
 
     def append(self, batches: Iterable[Appendable], epoch: int, file_bytes: int | None = None) -> int:
-        """Take batches; return the offset of their first record. They reach the file on flush().
+        """Append batches, and return the offset of their first record. They are buffered until ``flush()``.
 
-        epoch: the leader's. file_bytes: in place of FILE_BYTES.
+        Args:
+            epoch: The leader epoch to write into each batch.
+            file_bytes: Overrides FILE_BYTES.
         """
         base = end = self.end
         buffer, full = self._buffer, file_bytes or FILE_BYTES
@@ -101,7 +116,7 @@ class Partition:
         return base
 
     def flush(self) -> None:
-        """Hand what was taken to the operating system, in one write."""
+        """Write the buffered batches to the last file, without syncing it."""
         if self._buffer:
             self._write(self._files[-1], self._buffer)
             self._buffer.clear()
@@ -126,23 +141,29 @@ class Partition:
         return [file.path for file in dirty]
 
     def take_indexes(self) -> Iterator[tuple[Path, bytes]]:
-        """Yield the indexes that are due, and their paths. Save them after a snapshot of this state, never before."""
+        """Yield the path and content of each index that needs saving.
+
+        They must not be saved until a snapshot of the current state has been saved.
+        """
         self.flush()
         for file in self._files:
             if file.length - file.saved >= (_UNSAVED_BYTES if file is self._files[-1] else 1):
                 yield file.index_path, file.take_index(self.transactions)
 
     def pieces(self) -> list[Piece]:
-        """Return what there is now, for a snapshot."""
+        """Flush, and return the current length and checksum of each file, for a snapshot."""
         self.flush()
         return [file.piece for file in self._files]
 
     def staged(self) -> list[Piece]:
-        """Return what there is of the file that compaction is filling, if any."""
+        """Return the current length and checksum of the file that compaction is writing, if any."""
         return [file.piece for file in self._staged]
 
     def state(self) -> dict[str, Any]:
-        """Return what restore() needs, as JSON values. Versions without compaction can read it until that is used."""
+        """Return the input for ``restore()``, as JSON values.
+
+        Versions that predate compaction can read it as long as the partition has never been compacted.
+        """
         state: dict[str, Any] = {
             "start": self.start,
             "pieces": [piece if piece.generation else piece[:3] for piece in self.pieces()],
@@ -158,7 +179,7 @@ class Partition:
     # --- deleting -----------------------------------------------------------------------------------------
 
     def trim(self, offset: int) -> list[Path]:
-        """Delete the records before offset, which is at most end; return the files that hold no others."""
+        """Delete the records before ``offset``, which must not exceed ``end``. Return the files that are now unused."""
         self.flush()
         self.start = max(self.start, offset)
         self.transactions.forget_before(self.start)
@@ -174,21 +195,23 @@ class Partition:
         return [file.path for file in dropped] + [file.index_path for file in dropped if file.saved]
 
     def start_by_time(self, oldest_ms: int) -> int:
-        """Return an offset before which all is older than oldest_ms, up to 8 KiB short of the first that is not.
+        """Return an offset before which all records are older than ``oldest_ms``.
 
-        A file with records that have no timestamp is kept.
+        The result comes from the index, so it can be about 8 KiB before the first newer record. A file that
+        contains records without a timestamp is kept.
         """
         for file in self._files:
             if not file.is_dated:
                 return file.base
             if file.newest >= oldest_ms:
-                # The gap that compaction left before a record that stays has not expired: consumers may be in it.
+                # In a compacted file, the offset gap before a surviving record has not expired, because a
+                # consumer's position may be inside it. So go back one more index entry.
                 block = file.block_of(oldest_ms) - bool(file.generation)
                 return file.offsets[block] if block > 0 else file.base
         return self.end
 
     def start_by_size(self, kept_bytes: int) -> int:
-        """Return the start of the fewest last files that hold at least kept_bytes."""
+        """Return the start offset that keeps the fewest newest files whose total size is at least ``kept_bytes``."""
         size = len(self._buffer)
         for file in reversed(self._files):
             size += file.length
@@ -199,18 +222,18 @@ class Partition:
     # --- compacting ---------------------------------------------------------------------------------------
 
     def dirty_ratio(self) -> float:
-        """Return the share of its bytes that lie in files with records that were never compacted."""
+        """Return the fraction of the partition's bytes that are in files with records that were never compacted."""
         dirty = len(self._buffer) + sum(file.length for file in self._files if file.end > self.compacted.end)
         return dirty / max(1, len(self._buffer) + sum(file.length for file in self._files))
 
     def seal(self) -> int:
-        """Have the next batch begin a new file; return its offset."""
+        """Make the next batch start a new file, and return that batch's offset."""
         self.flush()
         self._sealed = self.end
         return self.end
 
     def stage(self, base: int, generation: int, batches: bytes, *, is_first: bool) -> bool:
-        """Add whole batches to the file that compaction fills; return False when that was given up."""
+        """Append complete batches to the file that compaction is writing. Return False if that file was abandoned."""
         if is_first and not self._staged:
             self._staged = [self._open(Piece(base, 0, 0, generation))]
         if not self._staged or (file := self._staged[0]).generation != generation:
@@ -220,7 +243,11 @@ class Partition:
         return True
 
     def swap(self, generation: int, old: list[Piece]) -> list[Path]:
-        """Put the staged file in the place of old ones and return those; none if they are no longer as given."""
+        """Replace the ``old`` files with the staged file, and return the paths to delete.
+
+        If the files no longer match ``old`` or the staged file does not cover them, nothing changes and the
+        result is empty.
+        """
         first = bisect_left(self._files, old[0].base, key=lambda file: file.base)
         replaced = self._files[first : first + len(old)]
         if [file.piece for file in replaced] != old:
@@ -233,7 +260,7 @@ class Partition:
         return self._let_go(replaced)
 
     def unstage(self) -> list[Path]:
-        """Give up the staged file, and return it."""
+        """Abandon the staged file, and return the paths to delete."""
         staged, self._staged = self._staged, []
         return self._let_go(staged)
 
@@ -241,16 +268,18 @@ class Partition:
 
     @property
     def stable(self) -> int:
-        """The last stable offset: where consumers of committed records must wait."""
+        """The last stable offset, up to which read_committed consumers may read."""
         return max(self.start, self.transactions.decided_end(self.end))
 
     def read(self, offset: int, bytes_max: int) -> bytes:
-        """Return batches from the one that holds offset on: whole ones within bytes_max, at least one.
+        """Return complete batches that fit in ``bytes_max``, starting with the one that contains ``offset``.
 
-        b"" at the end. offset must be in [start, end]. Raises CorruptError. O(bytes read + 8 KiB).
+        At least one batch is returned, except at the end of the partition, where the result is b"".
+        ``offset`` must be in [start, end]. Raises CorruptError. O(bytes read + 8 KiB).
         """
         data = self._read_file(offset, bytes_max)
-        # Compaction may end a file with an empty batch, and kafkajs never moves past an answer without records.
+        # Compaction can end a file with an empty batch. Skip it, because kafkajs never advances past a
+        # response without records.
         while len(data) == record_batch.HEAD_BYTES:
             head = record_batch.parse(data)
             if (offset := head.base_offset + head.last_delta + 1) in (self.stable, self.end):
@@ -280,9 +309,9 @@ class Partition:
         return _whole(data, first, max(bytes_max, head.size))
 
     def place_of(self, offset: int) -> BatchPlace:
-        """Return the place of the batch that read() begins with; for the end, the place behind the last batch.
+        """Return the location of the batch that contains ``offset``, or the position after the last batch for ``end``.
 
-        The partition must not be empty. Raises CorruptError. O(8 KiB).
+        The partition must not be empty. Raises CorruptError. Reads about 8 KiB.
         """
         if offset >= self.end:
             return BatchPlace(self._files[-1], self._files[-1].length + len(self._buffer), 0)
@@ -295,17 +324,17 @@ class Partition:
             if head.base_offset + head.last_delta >= offset:
                 return BatchPlace(file, place + at, head.size)
             at += head.size
-        return BatchPlace(file, place + at, 0)  # compaction left a gap before the next entry of the index
+        return BatchPlace(file, place + at, 0)  # Compaction left an offset gap before the next index entry.
 
     def _pread(self, file: PartitionFile, size: int, place: int) -> bytes:
         return file.read(self._open_files.descriptor(file.path), size, place)
 
     def unverified(self) -> list[PartitionFile]:
-        """Return the files that this process has not read or written as a whole."""
+        """Return the files with parts that this process has neither written nor verified."""
         return [file for file in self._files if file.unverified]
 
     def epochs(self) -> list[tuple[int, int]]:
-        """Return each leader epoch that has records left, in order, with the first of them. O(files + epochs)."""
+        """Return each leader epoch that still has records, in order, with its first offset. O(files + epochs)."""
         firsts: dict[int, int] = {}
         for file in self._files:
             for epoch, offset in file.epochs.items():
@@ -315,13 +344,14 @@ class Partition:
         return list(firsts.items())
 
     def stretches(self) -> list[Stretch]:
-        """Return what is not deleted of each file. O(files)."""
+        """Return the part of each file that holds undeleted records. O(files)."""
         self.flush()
         return [Stretch(file, file.place_before(self.start), file.length, self.start) for file in self._files]
 
     def around(self, asked_ms: int) -> Stretch | None:
-        """Return where the first record is that is not older than asked_ms; None when there is none. O(files)."""
-        # What makes a file look new enough may be deleted; then the record is in a later one.
+        """Return where to search for the first record at or after ``asked_ms``, or None if there is none. O(files)."""
+        # A file's newest timestamp may belong to a deleted record. The search then continues in the later
+        # files.
         following = None
         for stretch in reversed(self.stretches()):
             if stretch.file.newest >= asked_ms:
@@ -331,9 +361,10 @@ class Partition:
     # --- recovery -----------------------------------------------------------------------------------------
 
     def restore(self, state: dict[str, Any]) -> None:
-        """Go back to what state() returned, in a snapshot that is saved: cut what is behind it, remove other files.
+        """Restore the result of ``state()`` from a saved snapshot, truncating longer files and deleting unlisted ones.
 
-        Raises CorruptError when what it reads does not match the snapshot. O(indexes + bytes that they do not cover).
+        Raises CorruptError if the data that it reads does not match the snapshot. O(indexes + bytes that they
+        do not cover).
         """
         self.close()
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -343,14 +374,16 @@ class Partition:
         wanted = {Path(piece.name).stem for piece in pieces + staged}
         for path in self.folder.iterdir():
             if path.suffix in (".log", INDEX_SUFFIX) and path.stem not in wanted:
-                path.unlink(missing_ok=True)  # the collector of garbage may be at it too
+                # The snapshotter's garbage collection may be deleting the same file.
+                path.unlink(missing_ok=True)
         self.transactions = TransactionIndex()
         try:
             self._files = [self._restore_file(piece, self.transactions) for piece in pieces]
             self._staged = [self._restore_file(piece, None) for piece in staged]
         except OSError as error:
             raise storage_error("cannot restore a partition", error) from error
-        self.transactions.open = dict(state.get("open", ()))  # their first records may be deleted
+        # The first records of these transactions may have been deleted.
+        self.transactions.open = dict(state.get("open", ()))
         save_indexes(self.take_indexes())
         self.start, self._sealed = state.get("start", 0), state.get("sealed", 0)
         self.end = self._files[-1].end if self._files else self.start
@@ -373,7 +406,6 @@ class Partition:
         return PartitionFile(piece.base, path, piece.generation, end=piece.base)
 
     def close(self) -> None:
-        """Close its files."""
         self._let_go(self._files)
         self.unstage()
         self._files, self._buffer = [], bytearray()
@@ -382,7 +414,7 @@ class Partition:
 
 
 def _whole(data: bytes, first: int, bytes_max: int) -> bytes:
-    """Return the whole batches from first on that fit bytes_max."""
+    """Return the complete batches from position ``first`` onwards that fit in ``bytes_max``."""
     limit = min(len(data), first + bytes_max)
     at = first
     while limit - at >= record_batch.HEAD_BYTES:

@@ -1,7 +1,8 @@
-"""One file of a partition, with its index: where the batches lie, and the checksum of each chunk.
+"""One file of a partition and its index, which holds batch positions and a checksum for each chunk.
 
-The index is saved beside the file, so that a start need not read the messages. It is only a cache: it is never synced,
-and without an intact one the file is read as a whole. What a start did not read is verified before it is served.
+The index is saved next to the file, so that startup does not have to read the messages. It is only a cache
+and is never synced. If it is missing or damaged, the entire file is read. Data that startup did not read is
+verified before it is served.
 """
 
 from __future__ import annotations
@@ -26,20 +27,25 @@ from raftlog.store.transaction_index import TransactionIndex
 log = logging.getLogger("raftlog")
 
 INDEX_BYTES: Final = 8 << 10
-"""Between two entries of the index. The same on every node: retention by time cuts at them."""
+"""The minimum distance between index entries.
+
+It must be the same on every node, because time-based retention deletes records up to an index entry.
+"""
 INDEX_SUFFIX: Final = ".index"
 _CHUNK_BYTES: Final = 256 << 10
-"""About so much is read to verify one message."""
+"""The approximate size of a checksummed chunk, all of which is read to verify any message in it."""
 _OVERLAP_BYTES: Final = 1 << 10
-"""Read beyond a chunk, so that a header or a transaction's marker that begins in it is whole."""
+"""Extra bytes read past a chunk, so that a batch header or transaction marker that starts in it is complete."""
 _FORMAT: Final = 1
 _CRC: Final = 0xFFFFFFFF
 
 
 class Piece(NamedTuple):
-    """A file of a partition up to a length, as a snapshot names it. base: the first offset in it.
+    """A prefix of a partition's file, as a snapshot refers to it.
 
-    generation: for a file made by compaction, the index of the entry that began it.
+    Attributes:
+        base: The first offset in the file.
+        generation: For a file that compaction wrote, the index of the log entry that started it. Otherwise 0.
     """
 
     base: int
@@ -49,13 +55,21 @@ class Piece(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The file's name."""
         return f"{self.base:020d}-{self.generation}.log" if self.generation else f"{self.base:020d}.log"
 
 
 @dataclass(slots=True)
 class PartitionFile:
-    """What is known of a file. base, end: its first offset and the one after its last. length, crc: of its bytes."""
+    """The metadata and the index of one file.
+
+    Attributes:
+        base: The file's first offset.
+        end: The offset after its last record.
+        length: The number of bytes written.
+        crc: The CRC-32 of those bytes.
+        offsets: The base offset of the batch at each index entry.
+        places: The byte position of the batch at each index entry.
+    """
 
     base: int
     path: Path
@@ -67,7 +81,7 @@ class PartitionFile:
     offsets: array[int] = field(default_factory=lambda: array("q"))
     places: array[int] = field(default_factory=lambda: array("q"))
     newest_before: array[int] = field(default_factory=lambda: array("q"))
-    """The latest timestamp of all that the file has before that place: it never falls, so it can be searched."""
+    """The highest timestamp before each index entry. It never decreases, so it can be binary-searched."""
     indexed_to: int = -INDEX_BYTES
     newest: int = -1
     is_dated: bool = True
@@ -75,26 +89,32 @@ class PartitionFile:
     epochs: dict[int, int] = field(default_factory=dict)
     """The first offset of each leader epoch."""
     chunks: array[int] = field(default_factory=lambda: array("q", [0]))
-    """Where each chunk begins << 32 | the checksum of all before it."""
+    """For each chunk, its start position << 32 | the checksum of all bytes before it."""
     unverified: set[int] = field(default_factory=set)
     """The numbers of the chunks that this process has neither written nor read."""
     saved: int = 0
-    """How many of its bytes the saved index covers."""
+    """The number of the file's bytes that the saved index covers."""
 
     @property
     def piece(self) -> Piece:
-        """What has been written of it."""
+        """The part of the file that has been written so far."""
         return Piece(self.base, self.length, self.crc, self.generation)
 
     @property
     def index_path(self) -> Path:
-        """Where its index is saved."""
         return self.path.with_suffix(INDEX_SUFFIX)
 
     # --- indexing -----------------------------------------------------------------------------------------
 
     def index(self, offset: int, place: int, newest: int, epoch: int) -> None:
-        """Note a batch. newest: its latest timestamp. epoch: its leader's."""
+        """Add a batch to the index.
+
+        Args:
+            offset: The batch's base offset.
+            place: Its byte position in the file.
+            newest: Its highest timestamp.
+            epoch: Its leader epoch.
+        """
         if epoch not in self.epochs:
             self.epochs[epoch] = offset
         if place - self.indexed_to >= INDEX_BYTES:
@@ -108,7 +128,10 @@ class PartitionFile:
             self.is_dated = False
 
     def index_batches(self, data: bytes, at: int, end: int, transactions: TransactionIndex | None) -> int:
-        """Note the batches that begin in data[at:end]; return where the next one begins. data continues the file."""
+        """Index the batches that start in ``data[at:end]``, and return the position at which the next one starts.
+
+        ``data`` must be the bytes that follow the file's current ``length``.
+        """
         end = min(end, len(data) - record_batch.HEAD_BYTES + 1)
         while at < end:
             base, length, epoch, flags, last_delta, newest = record_batch.INDEXED.unpack_from(data, at)
@@ -120,24 +143,30 @@ class PartitionFile:
         return at
 
     def grow(self, data: bytes | bytearray | memoryview) -> None:
-        """Note bytes that now lie at its end. All or nothing: a flush that fails for a client's fetch is done again."""
+        """Update the length and checksums for bytes that were appended to the file.
+
+        The update is all-or-nothing, because a flush that fails during a client's fetch is retried.
+        """
         length, crc = self.length + len(data), crc32(data, self.crc)
         if length - (self.chunks[-1] >> 32) >= _CHUNK_BYTES:
             self.chunks.append(length << 32 | crc)
         self.length, self.crc = length, crc
 
     def place_before(self, offset: int) -> int:
-        """Return the place of the last entry of the index that is not after an offset, else that of the first."""
+        """Return the byte position of the last index entry at or before ``offset``, or else of the first entry."""
         return self.places[max(0, bisect_right(self.offsets, offset) - 1)]
 
     def block_of(self, at_ms: int) -> int:
-        """Return the last entry of the index before which all records are older than at_ms."""
+        """Return the number of the last index entry before which all records are older than ``at_ms``."""
         return max(0, bisect_left(self.newest_before, at_ms) - 1)
 
     # --- saving and restoring -----------------------------------------------------------------------------
 
     def take_index(self, transactions: TransactionIndex) -> bytes:
-        """Return the bytes of its index, to be saved: lists of 64-bit numbers, each after its length, and a CRC."""
+        """Encode the index, and mark it as saved.
+
+        The encoding consists of 64-bit integers: the format number, several length-prefixed lists, and a CRC.
+        """
         last = self.length << 32 | self.crc
         numbers = array("q", [_FORMAT])
         for part in (
@@ -156,9 +185,13 @@ class PartitionFile:
         return numbers.tobytes()
 
     def restore(self, descriptor: int, piece: Piece, transactions: TransactionIndex | None) -> None:
-        """Become what a snapshot names: cut off what is behind that, and read what the saved index does not cover.
+        """Restore the file to ``piece``, by truncating it and reading the part that the saved index does not cover.
 
-        transactions: as the files before left them. Raises CorruptError or OSError. O(index + bytes read).
+        Raises CorruptError or OSError. O(index + bytes read).
+
+        Args:
+            transactions: The transaction index as of the end of the previous file, which is updated. It is
+                None for a staged file.
         """
         surplus = os.fstat(descriptor).st_size - piece.length
         if surplus < 0:
@@ -191,15 +224,15 @@ class PartitionFile:
     # --- verifying ----------------------------------------------------------------------------------------
 
     def read(self, descriptor: int, size: int, place: int) -> bytes:
-        """Return up to size bytes from place on, verified. From any thread. Raises CorruptError or OSError."""
+        """Return up to ``size`` verified bytes from position ``place``. Thread-safe. Raises CorruptError or OSError."""
         if self.unverified:
             self.verify(descriptor, place, place + size)
         return os.pread(descriptor, size, place)
 
     def verify(self, descriptor: int, start: int, end: int) -> None:
-        """Verify the bytes from start to end, where that was not done before. From any thread.
+        """Verify the chunks that overlap the bytes from ``start`` to ``end``, unless they are already verified.
 
-        Raises CorruptError. O(bytes + a chunk) the first time.
+        Thread-safe. Raises CorruptError. The first call reads the range, rounded out to chunk boundaries.
         """
         chunks = self.chunks
         for number in range(bisect_right(chunks, start << 32 | _CRC) - 1, bisect_left(chunks, end << 32)):
@@ -215,7 +248,8 @@ class PartitionFile:
 
     def _damage(self, what: str = "does not match the snapshot") -> CorruptError:
         with contextlib.suppress(OSError):
-            self.index_path.unlink()  # so that the next start reads the file, and refuses
+            # Without the index, the next startup reads the entire file and detects the corruption.
+            self.index_path.unlink()
         return CorruptError(
             f"{self.path} {what}",
             hint="replace the node: empty its data directory, start it with join = true, then run raftlog replace-node",
@@ -223,7 +257,7 @@ class PartitionFile:
 
 
 def save_indexes(indexes: Iterable[tuple[Path, bytes]]) -> None:
-    """Write indexes to their paths, as far as the disk lets it."""
+    """Write indexes to their paths. A failure is only logged, because an index can be rebuilt."""
     for path, index in indexes:
         try:
             path.write_bytes(index)
@@ -232,7 +266,7 @@ def save_indexes(indexes: Iterable[tuple[Path, bytes]]) -> None:
 
 
 def _read_index(path: Path) -> Sequence[array[int]]:
-    """Return the lists of a saved index; none unless it is intact, and of this format and byte order."""
+    """Return the lists in a saved index, or [] if it is missing, damaged, or in another format or byte order."""
     try:
         numbers = array("q", path.read_bytes())
     except (OSError, ValueError):

@@ -1,8 +1,8 @@
-"""What a producer's batch must be like to be stored, and Kafka's error for one that is not.
+"""Validates a producer's record batch, and chooses the Kafka error for an invalid one.
 
-The header and the checksum are always checked. Reading the records costs more than all the rest of a Produce, so
-that is done only where the topic needs keys or the header's times cannot be right.
-Source: kafka.apache.org/documentation, "Record Batch"; Kafka KIP-467.
+The header and the checksum are always checked. Parsing the records costs more than all the rest of a Produce
+request, so it is done only if the topic requires keys or the header's timestamps are inconsistent. Source:
+kafka.apache.org/documentation, "Record Batch"; Kafka KIP-467.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _RECORD_ERRORS_MAX: Final = 1_000
 
 
 class BatchRefusal(NamedTuple):
-    """Why a batch is not stored. records: the positions of the records that are at fault, if only some are."""
+    """The reason for rejecting a batch. If only some records are invalid, ``records`` holds their positions."""
 
     error: str
     message: str = ""
@@ -45,9 +45,12 @@ class BatchRefusal(NamedTuple):
 
 
 def ordinary(data: bytes | bytearray, version: int) -> tuple[int, int] | None:
-    """Return the record count and producer ID of a valid batch outside a transaction that can be stored as it is.
+    """Return the record count and producer ID of a valid, non-transactional batch that can be stored unchanged.
 
-    This is the fast path. None means that the functions below must decide. version: of the Produce request.
+    This is the fast path. A result of None means that the functions below must decide.
+
+    Args:
+        version: The version of the Produce request.
     """
     if len(data) < HEAD_BYTES:
         return None
@@ -69,12 +72,12 @@ def ordinary(data: bytes | bytearray, version: int) -> tuple[int, int] | None:
 
 
 def is_transactional(data: bytes) -> bool:
-    """Whether bytes that were not checked yet begin with a transactional batch."""
+    """Return whether the bytes, which have not been validated yet, begin with a transactional batch."""
     return len(data) >= HEAD_BYTES and data[_MAGIC_AT] == MAGIC and bool(data[_FLAGS_AT] & TRANSACTIONAL)
 
 
 def format_refusal(data: bytes, version: int) -> BatchRefusal | None:
-    """Refuse anything but exactly one batch in a format that this version of Produce may carry."""
+    """Return a rejection unless ``data`` is exactly one batch, in a format that this Produce version allows."""
     size = int.from_bytes(data[8:12], signed=True) + 12
     if len(data) <= _MAGIC_AT or size > len(data):
         return BatchRefusal("INVALID_RECORD", "the request contains no complete batch for this partition")
@@ -94,7 +97,7 @@ def format_refusal(data: bytes, version: int) -> BatchRefusal | None:
 
 
 def header_refusal(data: bytes, bytes_max: int) -> BatchRefusal | None:
-    """Refuse a batch of the right format that is too large or damaged, or has a header that no producer may write."""
+    """Return a rejection if a well-formed batch is too large or corrupt, or has a header that is not allowed."""
     if any(data[:8]):
         return BatchRefusal("INVALID_RECORD", "a producer's batch must have the base offset 0")
     if len(data) > bytes_max:
@@ -121,13 +124,16 @@ def header_refusal(data: bytes, bytes_max: int) -> BatchRefusal | None:
 
 
 def has_wrong_times(data: bytes) -> bool:
-    """Whether a batch claims the broker's time, or a highest timestamp that does not fit its first one."""
+    """Return whether a batch claims LogAppendTime, or has a maximum timestamp that contradicts its first timestamp."""
     _, _, _, _, _, flags, last, first_ms, max_ms, *_ = HEAD.unpack_from(data)
     return bool(flags & APPEND_TIME or first_ms > max_ms or (first_ms < max_ms and not last))
 
 
 async def inspected(batch: bytes, turns: Turns, *, needs_keys: bool) -> bytes | BatchRefusal:
-    """Read every record of a batch with a valid header; return the batch with the right times in its header."""
+    """Validate every record of a batch whose header is valid.
+
+    Return a rejection, or the batch with the correct maximum timestamp and timestamp type in its header.
+    """
     flags = record_batch.parse(batch).flags & ~APPEND_TIME
     keyless: list[int] = []
     max_ms, size = -1, 0

@@ -1,7 +1,7 @@
-"""Idempotent producers: a batch that is sent again, after an answer was lost, is not appended again.
+"""Deduplication for idempotent producers, so that a batch that is retried after a lost response is appended once.
 
-Kept per partition and producer: its epoch and its last batches, five as in Kafka, because a producer may have
-five requests under way. Source: Kafka KIP-98.
+Each partition remembers the epoch and sequence numbers of each producer's last five batches. Kafka keeps five
+too, because a producer can have five requests in flight. Source: Kafka KIP-98.
 """
 
 from __future__ import annotations
@@ -15,16 +15,21 @@ from raftlog.store.record_batch import RecordBatch
 
 _REMEMBERED: Final = 5
 PRODUCERS_MAX: Final = 10_000
-"""Producers remembered a partition; the one that was silent longest is forgotten first, on every node
-alike."""
+"""The number of producers that a partition remembers.
+
+The one that has been idle longest is evicted first, which is the same producer on every node.
+"""
 
 Batches = tuple[tuple[int, ...], ...]
-"""Epoch, first and last sequence, and offset of each. The garbage collector skips tuples of numbers."""
+"""The epoch, first sequence, last sequence and offset of each batch.
+
+These are plain tuples because the garbage collector does not track tuples of numbers.
+"""
 State = Mapping[str, Sequence[Sequence[int]]]
 
 
 class Producers:
-    """What one partition remembers of its producers."""
+    """The recent batches of each idempotent producer in one partition."""
 
     def __init__(self, state: State | None = None) -> None:
         self._last: OrderedDict[int, Batches] = OrderedDict(
@@ -32,10 +37,11 @@ class Producers:
         )
 
     def check(self, batch: RecordBatch) -> Outcome | None:
-        """Return None when the batch is to be appended, else its answer: an earlier offset, or an error."""
+        """Return None if the batch should be appended. Otherwise return the offset of its earlier copy, or an error."""
         known = self._last.get(batch.producer)
         if not known:
-            # It may have been forgotten, so any sequence will do (KIP-360); but see ProduceService.in_sequence().
+            # The producer may have been evicted, so any sequence number is accepted (KIP-360). See
+            # ProduceService.in_sequence() for an exception.
             return None
         for epoch, first, last, offset in known:
             if (epoch, first, last) == (batch.epoch, batch.sequence, batch.sequence + batch.records - 1):
@@ -56,5 +62,5 @@ class Producers:
             self._last.popitem(last=False)
 
     def state(self) -> State:
-        """Return what is remembered, for a snapshot."""
+        """Return the state as JSON values, for a snapshot."""
         return {str(producer): batches for producer, batches in self._last.items()}

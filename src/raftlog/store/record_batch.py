@@ -1,7 +1,8 @@
-"""Kafka's record batch (magic 2): the few header fields that a broker reads, and the two it sets.
+"""Kafka's record batch format (magic 2): the header fields that a broker reads, and the two that it sets.
 
-A batch is kept byte for byte as the producer sent it, save its base offset and leader epoch, which its
-checksum leaves out for this purpose. Source: kafka.apache.org/documentation, "Record RecordBatch".
+A batch is normally stored exactly as the producer sent it, except for its base offset and leader epoch. The
+checksum excludes those two fields so that a broker can set them. Source: kafka.apache.org/documentation,
+"Record Batch".
 """
 
 from __future__ import annotations
@@ -17,25 +18,31 @@ HEAD: Final = struct.Struct(">qiibIhiqqqhii")
 HEAD_BYTES: Final = HEAD.size
 CODEC: Final = 0x07
 ZSTD: Final = 4
-"""The highest codec."""
+"""The highest compression codec number."""
 APPEND_TIME: Final = 0x08
 TRANSACTIONAL: Final = 0x10
 CONTROL: Final = 0x20
 PLACE: Final = struct.Struct(">qii")
-"""How a batch begins: base offset, length, leader epoch."""
+"""The first fields of a batch: base offset, length and leader epoch."""
 INDEXED: Final = struct.Struct(">QIi5xhi8xq")
-"""What an index needs: base offset, length, leader epoch, attributes, last offset delta, latest timestamp."""
+"""The fields for indexing: base offset, length, leader epoch, attributes, last offset delta, maximum timestamp."""
 CHECKED_FROM: Final = 21
 MAGIC: Final = 2
 _MAX_TIME_AT: Final = 35
 _APPENDING: Final = struct.Struct(">8xI11xi8xqq10x")
 
 Appendable = tuple[memoryview, int, int, int]
-"""A batch, its last offset delta, its latest timestamp in ms, and its producer's id or −1."""
+"""A batch, its last offset delta, its maximum timestamp in ms, and its producer id or −1."""
 
 
 class RecordBatch(NamedTuple):
-    """What is read of a batch's header. sequence: of its first record; producer: −1 when it is not idempotent."""
+    """The parsed header of a record batch.
+
+    Attributes:
+        producer: The producer id, or −1 if the producer is not idempotent.
+        epoch: The producer epoch.
+        sequence: The sequence number of the first record.
+    """
 
     base_offset: int
     length: int
@@ -50,12 +57,12 @@ class RecordBatch(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Bytes of the whole batch."""
+        """The size of the batch in bytes, including the 12 bytes that ``length`` does not count."""
         return self.length + 12
 
 
 def parse(data: bytes | bytearray | memoryview, at: int = 0) -> RecordBatch:
-    """Return the header of the batch at `at`. Raises ProtocolError when it is not one."""
+    """Parse the header of the batch at position ``at``. Raises ProtocolError if it is invalid."""
     if len(data) - at < HEAD_BYTES:
         raise ProtocolError("a record batch is truncated")
     base, length, term, magic, _, flags, last, _, newest, producer, epoch, sequence, count = HEAD.unpack_from(
@@ -63,13 +70,16 @@ def parse(data: bytes | bytearray | memoryview, at: int = 0) -> RecordBatch:
     )
     if magic != MAGIC:
         raise ProtocolError(f"record batches with magic {magic} are not supported; expected magic {MAGIC}")
-    if length < HEAD_BYTES - 12 or not 0 <= count <= last + 1:  # compaction leaves empty batches
+    if length < HEAD_BYTES - 12 or not 0 <= count <= last + 1:  # Compaction can leave empty batches.
         raise ProtocolError("a record batch's header is inconsistent")
     return RecordBatch(base, length, count, last, newest, producer, epoch, sequence, term, flags)
 
 
 def check(data: bytes | bytearray) -> RecordBatch:
-    """Return the header of the one batch that data holds, its checksum verified. Raises ProtocolError."""
+    """Check that ``data`` is exactly one non-empty batch with a valid checksum, and return its header.
+
+    Raises ProtocolError otherwise.
+    """
     batch = parse(data)
     if not batch.records:
         raise ProtocolError("a record batch is empty")
@@ -88,18 +98,18 @@ def is_intact(batch: bytes | bytearray) -> bool:
 
 
 def with_max_timestamp(batch: bytes, max_ms: int) -> bytes:
-    """Return the batch with another highest timestamp. It needs a new checksum then: see with_flags()."""
+    """Return the batch with a new maximum timestamp. The caller must fix the checksum with ``with_flags()``."""
     return b"".join((batch[:_MAX_TIME_AT], max_ms.to_bytes(8, signed=True), batch[_MAX_TIME_AT + 8 :]))
 
 
 def with_flags(batch: bytes, flags: int) -> bytes:
-    """Return the batch with other attributes, and the checksum that it has then."""
+    """Return the batch with new attributes and a recomputed checksum."""
     checked = flags.to_bytes(2, "big", signed=True) + batch[CHECKED_FROM + 2 :]
     return b"".join((batch[: CHECKED_FROM - 4], crc32c(checked).to_bytes(4, "big"), checked))
 
 
 def split(data: memoryview) -> list[Appendable]:
-    """Return the checked batches that lie one behind the other in data, not copied. Raises struct.error."""
+    """Split consecutive, already validated batches without copying them. Raises struct.error."""
     batches, at = [], 0
     while at < len(data):
         length, last_delta, newest, producer = _APPENDING.unpack_from(data, at)

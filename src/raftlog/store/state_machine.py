@@ -1,7 +1,8 @@
-"""The state machine: topics with their partitions, groups, transactions, registers. Pure but for partitions' files.
+"""The replicated state machine: topics and their partitions, consumer groups, transactions and registers.
 
-Every node applies the same entries in the same order, so every offset, id and outcome is the same everywhere;
-nothing here may depend on time, chance or this node.
+Its only I/O is on the partitions' files. Every node applies the same entries in the same order, so all
+offsets, ids and outcomes are the same everywhere. Nothing here may depend on a clock, on randomness or on the
+local node.
 """
 
 from __future__ import annotations
@@ -35,7 +36,11 @@ from raftlog.store.versions import NEWEST, needed_by, too_old
 TOPICS_MAX: Final = 1_000
 PARTITIONS_MAX: Final = 256
 ALL_PARTITIONS_MAX: Final = 10_000
-"""Of all topics. New ones are refused before they are proposed, so that members of different versions agree."""
+"""The limit on the partitions of all topics together.
+
+It is enforced before a command is proposed, not when it is applied, so that members with different versions
+agree.
+"""
 _FOLDER_CHARS: Final = 200
 REGISTERS_MAX: Final = 10_000
 VALUE_MAX: Final = 64 << 10
@@ -43,38 +48,45 @@ _APPENDS: Final = (int(CommandCode.APPEND), int(CommandCode.APPEND_MANY))
 
 
 class StateMachine:
-    """The replicated state. folder: where the topics' files lie. files_open_max: how many of them at a time.
+    """The replicated state of one shard. Every shard knows all topics, but stores only its own partitions.
 
-    shard, shards: which one of how many. Each knows all topics, and holds its own partitions of them.
+    Args:
+        folder: The directory that contains the topics' files.
+        files_open_max: The limit on the number of files that are open at a time.
+        shard: This shard's number.
+        shards: The number of shards.
     """
 
     def __init__(self, folder: Path, files_open_max: int = 256, shard: int = 0, shards: int = 1) -> None:
         self.folder, self.shard, self.shards = folder, shard, shards
         self.catalog_version = self._deleted_in = 0
-        """Changes to topics so far, and with which of them one was last deleted; see node/catalog.py."""
+        """The catalog's version, and the version that last deleted a topic (see node/catalog.py)."""
         self._open_files = OpenFiles(files_open_max)
         self.topics: dict[bytes, Topic] = {}
         self.registers: dict[bytes, bytes] = {}
         self.consumers = ConsumerGroups()
         self.transactions = Transactions(self.topics, self.consumers)
         self.addresses: dict[int, dict[str, Any]] = {}
-        """Where nodes that were added later are found, by id; what add-node was given."""
+        """The addresses that were passed to add-node, by node id."""
         self.garbage: list[Path] = []
-        """Files and folders of deleted records. They stay until a snapshot is saved that does not name them."""
+        """The files and directories of deleted records. They stay until a snapshot without them has been saved."""
         self._touched: set[Partition] = set()
         self.deleted = deque[bytes](maxlen=TOPICS_MAX)
-        """The last topics that this process saw deleted. Members differ in it, so no command may read it."""
+        """The topics whose deletion this process applied most recently.
+
+        Nodes differ here, so no command may read it.
+        """
         self.awaited: dict[bytes, Outcome | None] = {}
-        """Commands about topics that this node has forwarded, and their outcomes. No command may read it."""
+        """The topic commands that this node has forwarded, and their outcomes. No command's effect may depend on it."""
         self._serial = 0
-        """0 until a topic is deleted; from then on it numbers the folders of new topics, so that none is used twice."""
+        """0 until a topic is deleted. After that, it numbers the directories of new topics, so that none is reused."""
 
     # --- applying -----------------------------------------------------------------------------------------
 
     def apply(self, entry: Entry) -> Outcome:
-        """Do what an entry says; return how it ended. A malformed command does nothing, on every node.
+        """Apply an entry and return its outcome. A malformed command is a no-op on every node.
 
-        Raises VersionError for a command of a newer version, StorageError when the disk refuses.
+        Raises VersionError for a command from a newer version, or StorageError if a disk operation fails.
         """
         data = entry.data
         if not data:
@@ -130,7 +142,7 @@ class StateMachine:
         return Outcome("", offset)
 
     def flush(self) -> None:
-        """Hand what was applied to the operating system; called on every tick."""
+        """Write the partitions' buffered batches to their files, without syncing. This is called on every tick."""
         for partition in self._touched:
             partition.flush()
         self._touched.clear()
@@ -155,7 +167,8 @@ class StateMachine:
         if code == CommandCode.CREATE_SHARDED_TOPIC:
             settings, settled = argument
             if topic is None and settled < self._deleted_in:
-                # That shard would put the new topic's first messages into the old one, and delete them with it.
+                # A shard that has not applied the deletion would append the new topic's first messages to the
+                # old topic, and then delete them with it.
                 return Outcome("a shard has not finished removing a deleted topic; try again")
             return self._create_topic(name, number, settings)
         if topic is None:
@@ -204,7 +217,7 @@ class StateMachine:
             return overtaken
         partition = topic.partitions[number]
         if step == CompactionStep.SEAL:
-            self.garbage += partition.unstage()  # left by a pass that was cut short
+            self.garbage += partition.unstage()  # An interrupted pass may have left a staged file.
             return Outcome("", partition.seal())
         if step == CompactionStep.STAGE:
             base, begun = argument
@@ -232,7 +245,7 @@ class StateMachine:
         return Outcome("", partition.start)
 
     def expired(self, now_ms: int) -> Iterator[tuple[Partition, int]]:
-        """Yield each partition that holds records beyond its retention, with the first offset to keep."""
+        """Yield each partition that has records past their retention, with the first offset to keep."""
         for topic in self.topics.values():
             yield from topic.expired(now_ms)
 
@@ -256,9 +269,8 @@ class StateMachine:
         if not topic.count < partitions <= PARTITIONS_MAX:
             return Outcome("INVALID_PARTITIONS")
         for number in range(topic.count, partitions):
-            shutil.rmtree(
-                topic.folder / str(number), ignore_errors=True
-            )  # of before a restart: the log tells it again
+            # The directory may be left from before a restart. Replaying the log recreates its content.
+            shutil.rmtree(topic.folder / str(number), ignore_errors=True)
         self._extend(topic, partitions)
         return Outcome("", 1)
 
@@ -283,7 +295,7 @@ class StateMachine:
         return Outcome("", 1)
 
     def note_addresses(self, change: ConfigChange) -> None:
-        """Keep where an added node is found, which its membership change carries as JSON."""
+        """Record the addresses of an added node, which the change carries as JSON, or drop those of a removed node."""
         for member in change.changes:
             if member.op == Op.REMOVE:
                 self.addresses.pop(member.node, None)
@@ -294,12 +306,12 @@ class StateMachine:
     # --- reading ------------------------------------------------------------------------------------------
 
     def partition(self, topic: bytes, number: int) -> Partition | None:
-        """Return a partition, None when this shard has no such one."""
+        """Return a partition, or None if this shard does not have it."""
         known = self.topics.get(topic)
         return None if known is None else known.partitions.get(number)
 
     def lists(self, topic: bytes, number: int) -> bool:
-        """Whether there is such a partition in any shard."""
+        """Return whether the partition exists in any shard."""
         return topic in self.topics and 0 <= number < self.topics[topic].count
 
     def catalog(self) -> dict[str, Listing]:
@@ -310,7 +322,7 @@ class StateMachine:
         }
 
     def each(self) -> Iterator[tuple[str, int, Partition]]:
-        """Yield topic, number and partition of all partitions of this shard."""
+        """Yield the topic name, number and Partition of each partition in this shard."""
         for name, topic in sorted(self.topics.items()):
             for number, partition in topic.partitions.items():
                 yield name.decode("ascii"), number, partition
@@ -318,7 +330,10 @@ class StateMachine:
     # --- snapshots ----------------------------------------------------------------------------------------
 
     def state(self) -> dict[str, Any]:
-        """Return the whole state as JSON values; messages are named, not copied. O(files + registers)."""
+        """Return the entire state as JSON values.
+
+        It refers to message files without copying them. O(files + registers).
+        """
         return {
             "topics": {
                 topic.folder.name: [
@@ -342,7 +357,7 @@ class StateMachine:
         }
 
     def restore(self, state: dict[str, Any]) -> None:
-        """Become what state says, from the files in the folder. Raises CorruptError or KeyError."""
+        """Restore the result of ``state()``, using the files in the directory. Raises CorruptError or KeyError."""
         for _, _, partition in self.each():
             partition.close()
         self._touched.clear()
@@ -366,25 +381,28 @@ class StateMachine:
         self.addresses = {int(node): address for node, address in state["addresses"].items()}
 
     def successor(self, state: dict[str, Any]) -> StateMachine:
-        """Return a machine restored from state, for become(). Raises what restore() raises.
+        """Return a new state machine restored from ``state``, to pass to ``become()``.
 
-        It may run in a thread, if nothing is applied to this one or read from its files meanwhile.
+        This can run in a thread, provided that nothing is applied to this machine or read from its files in
+        the meantime. Raises the same errors as ``restore()``.
         """
         self._open_files.close_down_to(0)
         successor = StateMachine(self.folder, self._open_files.most_open, self.shard, self.shards)
         successor.restore(state)
         successor.awaited = self.awaited
         unread = {file.path: file.unverified for file in self.unverified()}
-        for file in successor.unverified():  # the very sets, since the scrubber may be at the old objects
+        # Share the same set objects, because the scrubber may still be verifying through the old
+        # PartitionFile objects.
+        for file in successor.unverified():
             file.unverified = unread.get(file.path, set())
         return successor
 
     def become(self, successor: StateMachine) -> None:
-        """Take a successor's place, for all who know this machine."""
+        """Adopt the successor's state in place, so that existing references to this machine see it."""
         vars(self).update(vars(successor))
 
     def unverified(self) -> list[PartitionFile]:
-        """Return the files that this process has not read or written as a whole."""
+        """Return the files with parts that this process has neither written nor verified."""
         return [file for _, _, partition in self.each() for file in partition.unverified()]
 
     def take_unsynced(self) -> list[Path]:
@@ -392,7 +410,10 @@ class StateMachine:
         return [path for _, _, partition in self.each() for path in partition.take_unsynced()]
 
     def take_indexes(self) -> list[tuple[Path, bytes]]:
-        """Return the indexes that are due, and their paths. Save them after a snapshot of this state, never before."""
+        """Return the path and content of each index that needs saving.
+
+        They must not be saved until a snapshot of the current state has been saved.
+        """
         return [index for _, _, partition in self.each() for index in partition.take_indexes()]
 
     def close(self) -> None:
@@ -403,7 +424,7 @@ class StateMachine:
 
 
 def valid_topic(name: bytes) -> bool:
-    """Whether Kafka, and a file system, would take this name for a topic."""
+    """Return whether the name is valid both as a Kafka topic and as a directory name."""
     allowed = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
     return 0 < len(name) <= commands.NAME_MAX and name not in (b".", b"..") and not name.strip(allowed)
 

@@ -1,7 +1,9 @@
-"""Finding the first record of a time, or the newest: a partition's index says near which batch, and this reads on.
+"""Finds the first record at or after a timestamp, or the record with the highest timestamp.
 
-It reads one stretch of the index and one batch, however long the partition is. Only where deleted records were newer
-than those after them does it read on. A batch is read and unpacked in a thread; its records are gone through in turns.
+The partition's index gives the approximate position, and the search scans batch headers from there. It
+normally reads the headers between two index entries and one complete batch, whatever the partition's size. It
+scans further only if deleted records had higher timestamps than the records after them. A batch is read and
+decompressed in a thread, and its records are parsed in the event loop in time slices.
 """
 
 from __future__ import annotations
@@ -18,13 +20,15 @@ from raftlog.store.record_batch import HEAD_BYTES, RecordBatch, parse
 from raftlog.turns import Turns
 
 NOT_FOUND: Final = (-1, -1)
-"""In place of an offset and a timestamp."""
+"""The offset and timestamp that are returned if no record matches."""
 
 
 class Stretch(NamedTuple):
-    """A part of a partition's file that begins and ends with a batch.
+    """A byte range of a partition's file that starts and ends at batch boundaries.
 
-    kept_from: records before this offset are deleted. then: where to look if it has none.
+    Attributes:
+        kept_from: The records before this offset are deleted.
+        then: The range to search next if this one has no match.
     """
 
     file: PartitionFile
@@ -34,7 +38,10 @@ class Stretch(NamedTuple):
     then: Stretch | None = None
 
     def since(self, asked_ms: int, then: Stretch | None = None) -> Stretch:
-        """Return the part in which the index expects the first record of a time, followed by the rest and by then."""
+        """Return the range in which the index expects the first record at or after ``asked_ms``.
+
+        The result is chained to the rest of this range, and that to ``then``.
+        """
         places, block = self.file.places, self.file.block_of(asked_ms)
         start = max(self.start, places[block])
         end = min(self.end, max(start, places[block + 1])) if block + 1 < len(places) else self.end
@@ -42,9 +49,10 @@ class Stretch(NamedTuple):
 
 
 async def first_at(stretch: Stretch, asked_ms: int, turns: Turns) -> tuple[int, int]:
-    """Return offset and timestamp of the first record of a stretch that is not older than asked_ms, or NOT_FOUND.
+    """Return the offset and timestamp of the first record at or after ``asked_ms``, or NOT_FOUND.
 
-    In a batch that cannot be read, it is the batch's first record. Raises CorruptError or OSError.
+    An unreadable batch counts as one record with the batch's first offset and maximum timestamp. Raises
+    CorruptError or OSError.
     """
     part: Stretch | None = stretch
     while part is not None:
@@ -59,9 +67,12 @@ async def first_at(stretch: Stretch, asked_ms: int, turns: Turns) -> tuple[int, 
 
 
 async def newest(stretches: Iterable[Stretch], turns: Turns) -> tuple[int, int]:
-    """Return offset and timestamp of the first record that has the highest timestamp, or NOT_FOUND.
+    """Return the offset and timestamp of the first record with the highest timestamp, or NOT_FOUND.
 
-    stretches: one for each file. Raises CorruptError or OSError.
+    Raises CorruptError or OSError.
+
+    Args:
+        stretches: One range for each file.
     """
     best = NOT_FOUND
     for stretch in sorted(stretches, key=lambda stretch: -stretch.file.newest):
@@ -79,7 +90,10 @@ def _rank(record: tuple[int, int]) -> tuple[int, int]:
 
 
 async def _newest_left(stretch: Stretch, turns: Turns) -> tuple[int, int]:
-    """Return the newest record of a file whose index remembers a deleted one. It reads all headers and two batches."""
+    """Return the newest undeleted record of a file whose highest timestamp belongs to a deleted record.
+
+    This reads all batch headers and at most two complete batches.
+    """
     partly_deleted: list[tuple[int, RecordBatch]] = []
     whole: list[tuple[int, RecordBatch]] = []
     async for at, head in _batches(stretch, turns):
@@ -95,7 +109,7 @@ async def _newest_left(stretch: Stretch, turns: Turns) -> tuple[int, int]:
 
 
 async def _batches(stretch: Stretch, turns: Turns) -> AsyncGenerator[tuple[int, RecordBatch]]:
-    """Yield the place and header of each batch that has records left."""
+    """Yield the position and header of each batch that has undeleted records."""
     with stretch.file.path.open("rb") as opened:
         at = stretch.start
         while at < stretch.end:
@@ -109,7 +123,7 @@ async def _batches(stretch: Stretch, turns: Turns) -> AsyncGenerator[tuple[int, 
 async def _times(
     stretch: Stretch, at: int, head: RecordBatch, turns: Turns
 ) -> AsyncGenerator[tuple[int, int]]:
-    """Yield offset and timestamp of the records that a batch has left; its header stands for unreadable ones."""
+    """Yield the offset and timestamp of each undeleted record. For an unreadable batch, use the header's values."""
     try:
         batch, data = await asyncio.to_thread(_batch_at, stretch.file, at, head.size)
         async for record in turns.each(records_of(batch, data)):
@@ -120,7 +134,7 @@ async def _times(
 
 
 def _batch_at(file: PartitionFile, at: int, size: int) -> tuple[bytes, bytes]:
-    """Return a batch, and its records' bytes unpacked."""
+    """Return a batch and its decompressed records."""
     with file.path.open("rb") as opened:
         batch = file.read(opened.fileno(), size, at)
     return batch, unpacked(batch)

@@ -1,4 +1,4 @@
-"""A topic with its retention and compaction. Source: Kafka documentation, "Topic Configs"."""
+"""A topic and its retention and compaction settings. Source: Kafka documentation, "Topic Configs"."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ DELETE_RETENTION_MS: Final = "delete.retention.ms"
 MAX_COMPACTION_LAG_MS: Final = "max.compaction.lag.ms"
 UNLIMITED: Final = -1
 POLICIES: Final = {"delete": 1, "compact": 2, "compact,delete": 3}
-"""The values of cleanup.policy, as the bits that are stored."""
+"""The values of cleanup.policy, and the bit masks that store them."""
 DIRTY_RATIO: Final = 0.5
 
 
 class TopicSetting(NamedTuple):
-    """Something that each topic may choose."""
+    """The default and the allowed range of a per-topic setting."""
 
     default: int
     allowed: range
@@ -41,9 +41,13 @@ SETTINGS: Final[Mapping[str, TopicSetting]] = {
 
 @dataclass(slots=True)
 class Topic:
-    """A topic. count: of its partitions in all shards. partitions, producers: those of this shard, by number.
+    """A topic, as one shard stores it.
 
-    settings: those of SETTINGS that it has chosen.
+    Attributes:
+        count: The number of partitions in all shards.
+        partitions: This shard's partitions, by number.
+        producers: The idempotent producer state of each of those partitions.
+        settings: The SETTINGS that were set explicitly for this topic.
     """
 
     name: bytes
@@ -54,27 +58,27 @@ class Topic:
     settings: dict[str, int] = field(default_factory=dict)
 
     def configure(self, changes: Mapping[str, int | None]) -> None:
-        """Change settings; None goes back to the default."""
+        """Change settings. A value of None resets a setting to its default."""
         merged = {**self.settings, **changes}
         self.settings = {name: int(value) for name, value in merged.items() if value is not None}
 
     def setting(self, name: str) -> int:
-        """Return a setting's value: the chosen one, else the default."""
+        """Return the topic's value for a setting, or the default if it has none."""
         return self.settings.get(name, SETTINGS[name].default)
 
     def has_policy(self, policy: str) -> bool:
-        """Whether its cleanup.policy includes one of POLICIES."""
+        """Return whether the topic's cleanup.policy includes ``policy``, which is a key of POLICIES."""
         return bool(self.setting(CLEANUP_POLICY) & POLICIES[policy])
 
     def expired_tombstones_end(self, partition: Partition, now_ms: int) -> int:
-        """Return the offset before which tombstones may be removed, 0 when none may."""
+        """Return the offset before which tombstones may be removed, or 0 if none may be removed."""
         done = partition.compacted
         return (
             done.tombstones_end if now_ms - done.tombstones_at_ms >= self.setting(DELETE_RETENTION_MS) else 0
         )
 
     def needs_compaction(self, partition: Partition, now_ms: int) -> bool:
-        """Whether enough of a partition is new, something new has waited too long, or tombstones have expired."""
+        """Return whether the dirty ratio is high enough, the compaction lag is too long, or tombstones have expired."""
         if not self.has_policy("compact"):
             return False
         is_held_up = partition.transactions.decided_end(partition.end) <= partition.compacted.end
@@ -83,7 +87,7 @@ class Topic:
         return dirty >= DIRTY_RATIO or is_overdue or self.expired_tombstones_end(partition, now_ms) > 0
 
     def expired(self, now_ms: int) -> Iterator[tuple[Partition, int]]:
-        """Yield each partition that holds records beyond the retention, with the first offset to keep. O(files)."""
+        """Yield each partition that has records past their retention, with the first offset to keep. O(files)."""
         kept_ms, kept_bytes = (self.settings.get(name, UNLIMITED) for name in (RETENTION_MS, RETENTION_BYTES))
         for partition in self.partitions.values() if self.settings and self.has_policy("delete") else ():
             by_time = 0 if kept_ms == UNLIMITED else partition.start_by_time(now_ms - kept_ms)

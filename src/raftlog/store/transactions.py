@@ -1,9 +1,11 @@
-"""What the log says of transactions: who holds each transactional id, and what its open transaction includes.
+"""The replicated state of transactions: the producer that holds each transactional id, and its open transaction.
 
     init ─▶ add partitions, add a group ─▶ append, commit offsets ─▶ end, or time out ─▶ add partitions …
 
-Everything is checked when its entry is applied, and one entry ends a transaction in all its partitions and groups, so
-there is no state between open and ended. Why, and what else differs from Kafka: docs/contributing/design-notes.md.
+Every check is made when the entry is applied. A single entry ends a transaction in all its partitions and
+groups, so there is no intermediate state between open and ended. docs/contributing/design-notes.md gives the
+reasons, and lists the other differences from Kafka.
+
 Source: Kafka KIP-98, KIP-360 (epochs), KIP-447 (offsets), KIP-890 (verification).
 """
 
@@ -30,15 +32,15 @@ from raftlog.store.transaction_index import marker
 
 IDS_MAX: Final = 10_000
 INCLUDED_MAX: Final = 100_000
-"""Partitions, groups and offsets of all open transactions together."""
+"""The limit on the total number of partitions, groups and offsets in all open transactions."""
 EPOCH_MAX: Final = 0x7FFF
 _EXPIRED_MAX: Final = 100
-"""By one entry."""
+"""The limit on the number of transactional ids that one entry expires."""
 STALE_CONNECTION: Final = Outcome("STALE_CONNECTION")
-"""The request to end a transaction came by a connection on which it may have been meant for an earlier one."""
+"""The outcome of an EndTxn that, judging by its connection, may have been meant for an earlier transaction."""
 
 Place = tuple[str, int]
-"""A topic and a partition."""
+"""A topic name and a partition number."""
 
 
 class ProducerEpoch(NamedTuple):
@@ -49,7 +51,12 @@ class ProducerEpoch(NamedTuple):
 
 
 class Origin(NamedTuple):
-    """A client's connection. token: a random number. applied: the node's applied index when it was opened."""
+    """The client connection on which a request arrived.
+
+    Attributes:
+        token: A random number that identifies the connection.
+        applied: The node's applied index when the connection was opened.
+    """
 
     token: int
     applied: int
@@ -57,7 +64,14 @@ class Origin(NamedTuple):
 
 @dataclass(slots=True)
 class OpenTransaction:
-    """index, at_ms: of the entry that began it. token: of the connection that last added to it. offsets: by group."""
+    """A transaction that has begun and not yet ended.
+
+    Attributes:
+        index: The index of the log entry that began it.
+        at_ms: The timestamp in that entry.
+        token: The token of the connection that last added partitions or groups to it.
+        offsets: The offsets that it will commit, by group.
+    """
 
     index: int
     at_ms: int
@@ -67,23 +81,27 @@ class OpenTransaction:
 
     @property
     def size(self) -> int:
-        """How much of INCLUDED_MAX it takes."""
+        """The number of partitions, groups and offsets that count towards INCLUDED_MAX."""
         return len(self.partitions) + sum(1 + len(offsets) for offsets in self.offsets.values())
 
     def may_be_ended_from(self, origin: Origin) -> bool:
-        """Whether an EndTxn on a connection can only mean this transaction; the request does not say (KAFKA-17754).
+        """Return whether an EndTxn from this connection can only refer to this transaction.
 
-        One that was delayed, and then sent again, is on a connection that is older than this transaction and has added
-        nothing to it.
+        The request does not identify its transaction (KAFKA-17754). If an EndTxn is delayed and the client
+        retries it, the delayed copy can arrive during the next transaction. It then comes from a connection
+        that is older than that transaction and has added nothing to it.
         """
         return origin.token == self.token or origin.applied >= self.index
 
 
 @dataclass(slots=True)
 class TransactionalId:
-    """holder: who may use it. previous: what the holder was before it asked for a new epoch, in case it asks again.
+    """The state of one transactional id.
 
-    committed: how the holder's last transaction ended, in case it asks again.
+    Attributes:
+        holder: The producer id and epoch that may use it.
+        previous: The holder's id and epoch before it asked for a new epoch, kept to recognise a retry.
+        committed: Whether the holder's last transaction was committed, kept to answer a retried EndTxn.
     """
 
     holder: ProducerEpoch
@@ -104,26 +122,26 @@ def _command(*parts: object) -> bytes:
 
 
 def init(name: str, known: ProducerEpoch | None, at_ms: int, timeout_ms: int, unused_id: int) -> bytes:
-    """Take an id over, or with `known` get its next epoch. Read the outcome with holder_of()."""
+    """Take over a transactional id, or bump the epoch of its ``known`` holder. ``holder_of()`` decodes the outcome."""
     return _command("init", name, known, at_ms, timeout_ms, unused_id)
 
 
 def holder_of(outcome: Outcome) -> ProducerEpoch:
-    """Return what init() has given out."""
+    """Return the producer id and epoch that an ``init()`` command assigned."""
     return ProducerEpoch(*divmod(outcome.value, EPOCH_MAX + 1))
 
 
 def add(
     name: str, who: ProducerEpoch, at_ms: int, origin: Origin, places: Iterable[Place], groups: Iterable[str]
 ) -> bytes:
-    """Include partitions and groups in the open transaction; begin one if there is none."""
+    """Add partitions and groups to the open transaction, and begin one if none is open."""
     return _command("add", name, who, at_ms, origin.token, list(places), list(groups))
 
 
 def commit_offsets(
     name: str, who: ProducerEpoch, group: str, generation: int, member: str, offsets: dict[Place, Committed]
 ) -> bytes:
-    """Have the open transaction commit offsets, as a member of a generation or as nobody with NO_GENERATION."""
+    """Add offsets to the open transaction, as a member of a generation or without membership (NO_GENERATION)."""
     return _command("offsets", name, who, group, generation, member, offsets_state(offsets))
 
 
@@ -133,7 +151,7 @@ def end(name: str, who: ProducerEpoch, at_ms: int, origin: Origin, *, commit: bo
 
 
 def expire(at_ms: int, retention_ms: int) -> bytes:
-    """Abort transactions that have timed out, and remove ids that nobody has used for retention_ms."""
+    """Abort the transactions that have timed out, and delete the ids that have been unused for ``retention_ms``."""
     return _command("expire", at_ms, retention_ms)
 
 
@@ -147,7 +165,11 @@ def append(name: bytes, topic: bytes, partition: int, batch: bytes) -> bytes:
 
 
 class Transactions:
-    """All transactional ids, by name. topics, consumers: the state machine's, to which transactions write."""
+    """All transactional ids, by name.
+
+    ``topics`` and ``consumers`` belong to the state machine. Transactions write their markers and offsets to
+    them.
+    """
 
     def __init__(
         self, topics: Mapping[bytes, Topic], consumers: ConsumerGroups, state: dict[str, Any] | None = None
@@ -157,7 +179,7 @@ class Transactions:
         self._included = sum(one.size for one in self.open())
 
     def state(self) -> dict[str, Any]:
-        """Return everything as JSON values, for a snapshot."""
+        """Return the state as JSON values, for a snapshot."""
         return {name: _id_state(held) for name, held in self.ids.items()}
 
     def open(self) -> list[OpenTransaction]:
@@ -165,11 +187,11 @@ class Transactions:
         return [held.open for held in self.ids.values() if held.open is not None]
 
     def unstable(self, group: str) -> set[Place]:
-        """Return the partitions for which an open transaction holds an offset of a group. O(ids)."""
+        """Return the partitions for which an open transaction has a pending offset for the group. O(ids)."""
         return {place for one in self.open() for place in one.offsets.get(group, ())}
 
     def expired(self, at_ms: int, retention_ms: int) -> list[str]:
-        """Return the ids whose transaction has timed out, or that have had none for retention_ms. O(ids)."""
+        """Return the ids whose transaction has timed out, or that have been unused for ``retention_ms``. O(ids)."""
         return sorted(
             name
             for name, held in self.ids.items()
@@ -179,20 +201,20 @@ class Transactions:
     def to_end(
         self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool
     ) -> OpenTransaction | Outcome:
-        """Return the transaction that end() would end now, or its outcome if it would end none."""
+        """Return the transaction that an ``end()`` command would end now, or the command's outcome if there is none."""
         if refused := _refusal(self.ids.get(name), who):
             return Outcome(refused)
         return _to_end(self.ids[name], origin, commit=commit)
 
     def offsets_refusal(self, name: str, who: ProducerEpoch, group: str) -> str:
-        """Return why a producer cannot commit a group's offsets now, "" when it can."""
+        """Return the Kafka error that prevents the producer from committing the group's offsets now, or "" if none."""
         if refused := _refusal(self.ids.get(name), who):
             return refused
         one = self.ids[name].open
         return "" if one is not None and group in one.offsets else "INVALID_TXN_STATE"
 
     def apply(self, entry: Entry) -> Outcome:
-        """Do what a command says. Raises ValueError, KeyError or TypeError for one that makes no sense."""
+        """Apply a transaction command. Raises ValueError, KeyError or TypeError if it is malformed."""
         kind, *parts = json.loads(entry.data[1:])
         if kind == "expire":
             return self._expire(entry.term, *parts)
@@ -212,7 +234,11 @@ class Transactions:
         raise ValueError(f"unknown transaction command {kind}")
 
     def append(self, entry: Entry, plain: Callable[[bytes, int], Outcome]) -> Outcome:
-        """Append a batch if its transaction is open and includes its partition. plain: applies commands.append()."""
+        """Append a batch if its transaction is open and includes its partition.
+
+        Args:
+            plain: Applies a command from ``commands.append()``.
+        """
         at = _APPEND.size + _APPEND.unpack_from(entry.data)[1]
         held, command = self.ids.get(entry.data[_APPEND.size : at].decode()), entry.data[at:]
         topic, number, batch = commands.read_append(command)
@@ -223,12 +249,12 @@ class Transactions:
             return Outcome("INVALID_TXN_STATE")
         partition = self._topics[topic].partitions[number]
         offset, outcome = partition.end, plain(command, entry.term)
-        if partition.end > offset:  # else it was refused, or had been sent before
+        if partition.end > offset:  # Otherwise the batch was rejected or was a duplicate.
             partition.transactions.note(head, offset, batch)
         return outcome
 
     def topic_deleted(self, topic: str) -> None:
-        """Take a topic that is gone out of the open transactions."""
+        """Remove a deleted topic from the open transactions."""
         for one in self.open():
             self._included -= one.size
             one.partitions = {place for place in one.partitions if place[0] != topic}
@@ -247,7 +273,8 @@ class Transactions:
             return _given(held.holder) if known == held.previous else Outcome("INVALID_PRODUCER_EPOCH")
         else:
             self._end(held, term, at_ms, commit=False)
-            if held.holder.epoch + 1 < EPOCH_MAX:  # the last one is kept for a time-out
+            # The highest epoch is reserved for fencing after a timeout.
+            if held.holder.epoch + 1 < EPOCH_MAX:
                 holder = held.holder._replace(epoch=held.holder.epoch + 1)
         self.ids[name] = TransactionalId(holder, known, timeout_ms, at_ms)
         return _given(holder)
@@ -270,7 +297,8 @@ class Transactions:
     ) -> Outcome:
         if held.open is None or group not in held.open.offsets:
             return Outcome("INVALID_TXN_STATE")
-        # Before KIP-447 producers name no member. None expects to hear of a rebalance: its generation is enough.
+        # Before KIP-447, producers send no member id or generation. No producer expects REBALANCE_IN_PROGRESS
+        # here, and a matching generation is sufficient.
         refused = may_commit(self._consumers.groups.get(group), generation, member) if generation >= 0 else ""
         if refused not in ("", "REBALANCE_IN_PROGRESS"):
             return Outcome(refused)
@@ -283,7 +311,7 @@ class Transactions:
         return Outcome()
 
     def _include(self, places: set[Place], groups: int = 0) -> str:
-        """Count new parts of a transaction; return why they are refused instead, if they are."""
+        """Count new partitions, offsets or groups towards INCLUDED_MAX. Return a Kafka error if they are rejected."""
         for name, number in places:
             topic = self._topics.get(name.encode())
             if topic is None or number not in topic.partitions:
@@ -303,7 +331,10 @@ class Transactions:
         return Outcome()
 
     def _end(self, held: TransactionalId, term: int, at_ms: int, *, commit: bool) -> None:
-        """Write a marker to each partition that has records of the open transaction, and commit its offsets or not."""
+        """End the open transaction, by writing a marker to each partition that it wrote to.
+
+        On commit, its pending offsets are stored too.
+        """
         if held.open is None:
             return
         batch = memoryview(marker(*held.holder, at_ms, commit=commit))
@@ -326,7 +357,9 @@ class Transactions:
             held = self.ids[name]
             if held.open is None:
                 del self.ids[name]
-            else:  # without a new epoch its producer would go on, and commit the rest as a transaction of its own
+            else:
+                # Bump the epoch to fence the producer. It would otherwise continue, and commit its remaining
+                # writes as a new transaction.
                 self._end(held, term, at_ms, commit=False)
                 held.holder, held.previous = held.holder._replace(epoch=held.holder.epoch + 1), None
         return Outcome()

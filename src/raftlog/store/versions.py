@@ -1,15 +1,17 @@
-"""Which commands a cluster may use while its members run different versions. No I/O: the simulator runs it too.
+"""Decides which commands a cluster may use while its members run different versions.
 
-A member that skipped a command would come to differ from the others in silence. So, much as with etcd's cluster version
-and Kafka's metadata.version:
+A member that skipped an unknown command would silently diverge from the others. These rules prevent that,
+much as etcd's cluster version and Kafka's metadata.version do:
 
-- A command is proposed only once every member is known to understand it, also those that are down: allows().
-- Before a node stores or sends a command, it records for good that its log needs that version: note_entries(). From
-  then on it talks to no older peer, and an older program refuses its data folder.
-- When all members have been heard at a newer version, the leader says so in the log: due(). That is how a later leader
-  knows it while a member is down.
+- A command is proposed only once every member, including those that are down, is known to support it. See
+  ``allows()``.
+- Before a node stores or sends a command, it durably records that its log requires that version. From then on
+  it rejects older peers, and older programs reject its data directory. See ``note_entries()``.
+- When all members have reported a newer version, the leader records that in the log, so that a later leader
+  knows it even while a member is down. See ``due()``.
 
-A new command, or a new meaning or layout of an old one, takes a new code, a new Version and a line in SINCE.
+A new command, or a new meaning or encoding for an existing one, needs a new code, a new Version and an entry
+in SINCE. This module does no I/O, because the simulator runs it too.
 """
 
 from __future__ import annotations
@@ -24,14 +26,14 @@ from raftlog.store.commands import CommandCode
 
 
 class Version(IntEnum):
-    """What a program understands. Each includes those before it."""
+    """The command versions. A program that supports one also supports all earlier ones."""
 
     FIRST = 1
     DELETION = 2
     COMPACTION = 3
     TRANSACTIONS = 4
     GUARDED = 5
-    """The first that keeps these rules; earlier ones skip what they do not know."""
+    """The first version that follows this module's rules. Earlier versions skip unknown commands."""
     RUNS = 6
     FIRST_BATCHES = 7
 
@@ -52,14 +54,14 @@ SINCE: Final[Mapping[int, Version]] = {
     CommandCode.APPEND_MANY: Version.RUNS,
     CommandCode.UNLESS_FIRST: Version.FIRST_BATCHES,
 }
-"""The version that brought each command. RAISE_VERSION names its own."""
+"""The version that introduced each command. A RAISE_VERSION command carries its version as its argument."""
 
 FLAGS: Final = {
     "deletes": Version.DELETION,
     "compacts": Version.COMPACTION,
     "transacts": Version.TRANSACTIONS,
 }
-"""What versions before GUARDED say in a HELLO, and look for in one."""
+"""The HELLO fields that versions before GUARDED send and check instead of a version number."""
 
 
 def version_in(hello: Mapping[str, Any]) -> int:
@@ -69,14 +71,14 @@ def version_in(hello: Mapping[str, Any]) -> int:
 
 
 def needed_by(command: bytes) -> int:
-    """Return the version that a command needs; for one that this program does not know, one beyond its own."""
+    """Return the version that a command requires, or NEWEST + 1 if this program does not know the command."""
     if command[0] == CommandCode.RAISE_VERSION:
         return int.from_bytes(command[1:])
     return SINCE.get(command[0], NEWEST + 1)
 
 
 def too_old(what: str, needed: int, own: int = NEWEST) -> VersionError:
-    """Return the error with which a node stops that cannot read something."""
+    """Return the error that stops a node whose version is too old to read ``what``."""
     return VersionError(
         f"{what} requires command version {needed} or later, but this raftlog supports version {own}",
         hint="upgrade raftlog on this node and restart it; nothing was skipped, and its data is intact",
@@ -84,29 +86,32 @@ def too_old(what: str, needed: int, own: int = NEWEST) -> VersionError:
 
 
 class ClusterVersion:
-    """What one node knows of the versions in its cluster.
+    """One node's knowledge of the command versions in its cluster.
 
-    node: its id. needed: the version that its log needs, as recorded. record: makes a higher one durable, and cuts off
-    the peers that admits() no longer takes. own: the version of this program.
+    Args:
+        node: This node's id.
+        needed: The version that this node's log is recorded as requiring.
+        record: Durably records a higher version, and disconnects the peers that ``admits()`` now rejects.
+        own: The version that this program supports.
     """
 
     def __init__(self, node: int, needed: int, record: Callable[[int], None], own: int) -> None:
         self.own, self.needed = own, needed
         self.members: Collection[int] = (node,)
-        """Every node that is sent the log; the caller keeps it current."""
+        """The ids of all nodes that receive the log. The caller keeps this up to date."""
         self.heard = {node: own}
-        """The version that each node last said it has, since this one started."""
+        """The version that each node has last reported since this process started."""
         self._record = record
 
     def allows(self, version: int) -> bool:
-        """Whether the commands of a version may be proposed. One comparison once the cluster has reached it."""
+        """Return whether the commands of a version may be proposed. O(1) once the cluster has reached that version."""
         return version <= self.needed or version <= self._common()
 
     def _common(self) -> int:
         return min([self.own, *(self.heard.get(node, Version.FIRST) for node in self.members)])
 
     def refusal(self, version: Version) -> str:
-        """Return why the commands of a version may not be proposed, "" when they may."""
+        """Return why the commands of a version may not be proposed, or "" if they may."""
         if self.allows(version):
             return ""
         node = min(node for node in self.members if self.heard.get(node, Version.FIRST) < version)
@@ -116,22 +121,29 @@ class ClusterVersion:
         return f"node {node} is down, and may run a version without {what}; start it or remove it first"
 
     def due(self) -> int:
-        """Return the version that a leader should raise the cluster to, 0 for none."""
+        """Return the version to which the leader should raise the cluster, or 0 if no raise is due."""
         return self._common() if self.needed < self.own and self.needed < self._common() else 0
 
     def admits(self, version: int) -> bool:
-        """Whether this node may talk to a peer of a version."""
+        """Return whether this node may communicate with a peer of the given version."""
         return version >= self.needed
 
     def note_entries(self, entries: Iterable[Entry]) -> None:
-        """Note entries that are about to be stored or sent. Costs nothing once the cluster is as new as this node."""
+        """Record the version required by entries that are about to be stored or sent.
+
+        The entries are not inspected once the log already requires this program's version.
+        """
         if self.needed < self.own:
             versions = (needed_by(e.data) for e in entries if e.data and e.kind == EntryKind.NORMAL)
-            # What is beyond this program may never be committed; if it is, applying it stops the node.
+            # A command that is too new for this program may never be committed. If it is, applying it stops
+            # the node.
             self.note(min(self.own, max(versions, default=0)), "the log")
 
     def note(self, version: int, what: str) -> None:
-        """Note that something about to be stored needs a version. Raises VersionError, and what record raises."""
+        """Record that something about to be stored requires ``version``.
+
+        Raises VersionError if this program does not support it, and whatever ``record`` raises.
+        """
         if version > self.own:
             raise too_old(what, version, self.own)
         if version > self.needed:
