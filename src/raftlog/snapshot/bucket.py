@@ -1,10 +1,10 @@
-"""Snapshots in a bucket: every piece of a partition once, under its checksum, and a small file a snapshot.
+"""Stores snapshots in an S3 bucket, as one small object per snapshot and one object per piece of a partition.
 
-    PREFIX/pieces/TOPIC/PARTITION/BASE-LENGTH-CRC     packed messages, never changed once written
-    PREFIX/snapshots/INDEX-TERM.snap                  written last: a snapshot that is there is whole
+    PREFIX/pieces/TOPIC/PARTITION/BASE-LENGTH-CRC   compressed messages; immutable, so uploaded only once
+    PREFIX/snapshots/INDEX-TERM.snap                written last, so a snapshot that exists is complete
 
-A bucket that is down, slow or talks rubbish costs a warning and a metric, never the node: uploads run in
-their own thread, one at a time, and the next snapshot tries again.
+A bucket that is down, is slow or returns invalid data never stops the node. The failure is logged and counted
+in a metric, and the next snapshot is uploaded as usual. Uploads run in a thread, one at a time.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ log = logging.getLogger("raftlog")
 
 
 class Bucket:
-    """A bucket of S3 or of anything that speaks its protocol. All calls block; run them in a thread.
+    """A bucket in S3 or an S3-compatible store. All methods block, so call them in a thread.
 
-    codec: none, gzip or zstd.
+    Args:
+        codec: The compression for uploads: "none", "gzip" or "zstd".
     """
 
     def __init__(self, settings: ObjectStoreSettings, codec: str) -> None:
@@ -42,9 +43,13 @@ class Bucket:
             self._client = _client(settings)
 
     def upload(self, snapshot: Snapshot, topics: Path, keep: int) -> int:
-        """Copy a snapshot and whatever of its pieces is not there yet; return the bytes sent.
+        """Upload a snapshot and those of its pieces that the bucket lacks. Return the bytes sent.
 
-        keep: snapshots kept; older ones go, with the pieces that only they name. Raises RaftlogError.
+        Raises RaftlogError.
+
+        Args:
+            keep: The number of snapshots to keep. Older ones are deleted, with the pieces that only they
+                refer to.
         """
         with _client_errors():
             there = set(self._list("pieces/"))
@@ -75,13 +80,13 @@ class Bucket:
                 self._delete(name)
 
     def newest(self) -> Snapshot | None:
-        """Return the newest snapshot there, None when there is none. Raises RaftlogError."""
+        """Return the newest snapshot in the bucket, or None if there is none. Raises RaftlogError."""
         with _client_errors():
             names = sorted(self._list("snapshots/"))
             return decode(self._get(names[-1]), names[-1]) if names else None
 
     def download(self, snapshot: Snapshot, topics: Path) -> None:
-        """Bring a snapshot's messages into an empty folder, each piece verified. Raises RaftlogError."""
+        """Download and verify a snapshot's messages into an empty directory. Raises RaftlogError."""
         with _client_errors():
             for topic, number, piece in pieces_of(snapshot):
                 name = _piece_name(topic, number, piece)
@@ -110,11 +115,12 @@ class Bucket:
 
 
 def _client(settings: ObjectStoreSettings) -> Any:
-    """Return an S3 client. Unless the user's AWS settings say otherwise, it sends none of boto3's newer checksums.
+    """Return an S3 client that does not use boto3's newer checksums, unless the user's AWS settings enable them.
 
-    Several S3-compatible stores reject those (boto/boto3#4392). Content-MD5 protects uploads instead.
+    Several S3-compatible stores reject those checksums (boto/boto3#4392). Content-MD5 protects uploads
+    instead.
     """
-    import boto3  # here: it takes half a second that a node without a bucket need not spend
+    import boto3  # Importing boto3 takes half a second, which a node without a bucket should not spend.
     from botocore.config import Config as ClientConfig
     from botocore.session import get_session
 
@@ -136,7 +142,10 @@ def _client(settings: ObjectStoreSettings) -> Any:
 
 
 def _unpacked(stored: bytes, piece: Piece, name: str) -> bytes:
-    """Return a piece's verified bytes. It keeps the codec that was configured when it was first uploaded."""
+    """Return a piece's decompressed and verified bytes.
+
+    Every codec is tried, because a piece keeps the codec that was configured when it was first uploaded.
+    """
     for codec in ("zstd", "gzip", "none"):
         with suppress(CorruptError):
             data = unpack(stored, codec)
@@ -149,7 +158,7 @@ def _unpacked(stored: bytes, piece: Piece, name: str) -> bytes:
 def _client_errors(
     kind: type[RaftlogError] = RaftlogError, what: str = "the bucket is unavailable"
 ) -> Iterator[None]:
-    """Turn whatever a bucket's client raises into a RaftlogError."""
+    """Convert the exceptions of the S3 client to a RaftlogError."""
     from botocore.exceptions import BotoCoreError, ClientError
 
     try:
@@ -171,22 +180,24 @@ def _read_piece(topics: Path, topic: str, number: int, piece: Piece) -> bytes:
 
 
 class Uploader:
-    """Uploads the newest snapshot in a thread; one that is offered during an upload replaces those that wait.
+    """Uploads snapshots in a thread. If several are offered during an upload, only the last is uploaded next.
 
-    topics: the folder of the partitions' files. keep: snapshots kept in the bucket.
+    Args:
+        topics: The directory that contains the partitions' files.
+        keep: The number of snapshots to keep in the bucket.
     """
 
     def __init__(self, bucket: Bucket, topics: Path, keep: int) -> None:
         self.uploaded = self.failed = self.sent_bytes = 0
         self.last_error = ""
         self.reading: float = math.inf
-        """The index of the snapshot that is being uploaded."""
+        """The index of the snapshot that is being uploaded, or infinity if there is none."""
         self._bucket, self._topics, self._keep = bucket, topics, keep
         self._next: Snapshot | None = None
         self._task: asyncio.Task[None] | None = None
 
     def offer(self, snapshot: Snapshot) -> None:
-        """Upload a snapshot, soon."""
+        """Schedule a snapshot for upload."""
         self._next = snapshot
         if self._task is None or self._task.done():
             self._task = asyncio.get_running_loop().create_task(self._run())

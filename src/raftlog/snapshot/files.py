@@ -1,9 +1,10 @@
-"""Snapshots on disk. One is a small file: the state as JSON, in which messages are named, not copied.
+"""The snapshot file format. A snapshot is a small JSON document that refers to messages without copying them.
 
-    magic │ codec │ crc32 of the rest │ packed JSON: point, version, and StateMachine.state()
+    magic │ codec │ crc32 of the rest │ compressed JSON: point, version, and StateMachine.state()
 
-Messages stay in their partitions' files, which only grow (store/partition.py): a snapshot names each by
-length and checksum. So taking one costs a sync and a few kilobytes, however many messages there are.
+Messages stay in their partitions' append-only files (store/partition.py), and a snapshot identifies each file
+by its length and checksum. Taking a snapshot therefore costs a sync and a few kilobytes, however many
+messages there are.
 """
 
 from __future__ import annotations
@@ -30,22 +31,27 @@ from raftlog.store.versions import Version
 
 _HEAD: Final = struct.Struct(">4sBI")
 HEAD_BYTES: Final = _HEAD.size
-"""So many first bytes tell one snapshot's file from another."""
+"""The size of the header, whose checksum distinguishes one snapshot file from another."""
 _MAGIC: Final = b"RSNP"
 _CODECS: Final = {"none": 0, "gzip": 1, "zstd": 2}
 _DEPTH: Final = 3
-"""JSON is written and read by topic, group and register: one call for all would keep the interpreter's lock from the
-event loop, in whichever thread it is made."""
+"""The depth to which JSON is encoded and decoded piecewise, which means per topic, group and register.
+
+A single call for the entire state would hold the GIL and block the event loop, even from another thread.
+"""
 _dumps, _loads = json.JSONEncoder(separators=(",", ":")).encode, json.JSONDecoder().raw_decode
 UNPACKED_MAX: Final = 1 << 30
-"""No packed piece may unpack to more: rubbish from a bucket must not fill the memory."""
+"""The limit on the output of zstd decompression, so that invalid data from a bucket cannot exhaust memory."""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A snapshot. point: where it stands in the log. state: what StateMachine.state() returned there.
+    """A snapshot of one shard.
 
-    version: the one that the log needed when it was taken.
+    Attributes:
+        point: Its position in the log.
+        state: The result of ``StateMachine.state()`` at that position.
+        version: The command version that the log required when the snapshot was taken.
     """
 
     point: SnapshotPoint
@@ -54,7 +60,7 @@ class Snapshot:
 
 
 def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
-    """Return topic, partition and piece of every file that a snapshot names."""
+    """Return the topic directory, partition number and piece of every file that a snapshot refers to."""
     return [
         (topic, number, Piece(*raw))
         for topic, partitions in snapshot.state["topics"].items()
@@ -65,7 +71,7 @@ def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
 
 
 def pack(data: bytes, codec: str) -> bytes:
-    """Compress with gzip, zstd or none."""
+    """Compress data with the codec "gzip", "zstd" or "none"."""
     if codec == "gzip":
         return gzip.compress(data, compresslevel=1, mtime=0)
     if codec == "zstd":
@@ -74,7 +80,7 @@ def pack(data: bytes, codec: str) -> bytes:
 
 
 def unpack(data: bytes, codec: str) -> bytes:
-    """Undo pack. Raises CorruptError."""
+    """Decompress the result of ``pack()``. Raises CorruptError."""
     try:
         if codec == "gzip":
             return gzip.decompress(data)
@@ -86,7 +92,7 @@ def unpack(data: bytes, codec: str) -> bytes:
 
 
 def _json_parts(value: Any, depth: int) -> Iterator[str]:
-    """Yield a value as JSON without spaces, objects down to a depth member by member."""
+    """Yield a value as compact JSON. Objects down to ``depth`` are encoded one member at a time."""
     if not depth or not isinstance(value, dict) or not value:
         yield _dumps(value)
         return
@@ -97,7 +103,10 @@ def _json_parts(value: Any, depth: int) -> Iterator[str]:
 
 
 def _json_at(text: str, at: int, depth: int) -> tuple[Any, int]:
-    """Return the value at a place in what _json_parts() wrote, and where it ends. Raises ValueError or IndexError."""
+    """Parse the value at position ``at`` in the output of ``_json_parts()``, and return it with its end position.
+
+    Raises ValueError or IndexError.
+    """
     if not depth or not text.startswith('{"', at):
         return _loads(text, at)
     members = {}
@@ -115,7 +124,7 @@ def encode(snapshot: Snapshot, codec: str) -> bytes:
 
 
 def decode(data: bytes, name: str) -> Snapshot:
-    """Return the snapshot in a file's bytes, its checksum verified. Raises CorruptError."""
+    """Verify and decode the content of a snapshot file. Raises CorruptError."""
     if len(data) < _HEAD.size:
         raise CorruptError(f"{name} is truncated")
     magic, codec, crc = _HEAD.unpack_from(data)
@@ -133,14 +142,19 @@ def decode(data: bytes, name: str) -> Snapshot:
 
 
 def sync_files(paths: Iterable[Path]) -> None:
-    """Make files durable, as they must be before a snapshot that names them is saved. Raises OSError."""
+    """Sync files, as is required before a snapshot that refers to them is saved. Raises OSError."""
     for path in paths:
         with path.open("rb") as file:
             os.fdatasync(file)
 
 
 class SnapshotFolder:
-    """The snapshots of one node, newest last. keep: how many. codec: how new ones are packed."""
+    """The directory that holds one shard's snapshots.
+
+    Args:
+        keep: The number of snapshots to keep.
+        codec: The compression for new snapshots.
+    """
 
     def __init__(self, folder: Path, *, keep: int, codec: str) -> None:
         self.folder, self._keep, self._codec = folder, keep, codec
@@ -153,9 +167,10 @@ class SnapshotFolder:
         return sorted(self.folder.glob("*.snap"))
 
     def newest(self) -> Snapshot | None:
-        """Return the newest snapshot, verified; None when there is none.
+        """Return the newest snapshot, or None if there is none.
 
-        Raises CorruptError when it is damaged: an older one would leave a gap to the log, which begins behind it.
+        Raises CorruptError if it is corrupt. An older snapshot is not used instead, because the log may no
+        longer reach back to it.
         """
         paths = self.paths()
         if not paths:
@@ -170,7 +185,7 @@ class SnapshotFolder:
             ) from error
 
     def save(self, snapshot: Snapshot) -> Path:
-        """Write a snapshot for good and remove the oldest ones over the number kept. Raises StorageError."""
+        """Write a snapshot atomically and durably, and delete all but the newest ``keep``. Raises StorageError."""
         path = self.folder / f"{snapshot.point.index:016d}-{snapshot.point.term:08d}.snap"
         temporary = path.with_suffix(".tmp")
         try:

@@ -1,6 +1,7 @@
-"""Takes snapshots, and installs them, one at a time and in a thread, while the node goes on.
+"""Takes and installs snapshots, one at a time and in a thread, while the node keeps running.
 
-Nothing is applied while the thread reads the state; syncing and saving come after that.
+Applying entries is paused while the thread reads the state. It resumes before the files are synced and the
+snapshot is saved.
 """
 
 from __future__ import annotations
@@ -28,9 +29,11 @@ log = logging.getLogger("raftlog")
 
 
 class Snapshotter:
-    """Takes a snapshot after so many entries or so much time, then lets the log go of what it covers.
+    """Takes a snapshot when enough entries, bytes or time have accumulated, and then compacts the log.
 
-    fail: told when the disk refuses, which stops the node. saved: told of each snapshot, for upload.
+    Args:
+        fail: Stops the node with an error, such as a disk failure.
+        saved: Called with each new snapshot, so that it can be uploaded.
     """
 
     def __init__(
@@ -45,19 +48,19 @@ class Snapshotter:
         self.newest = ready_loop.log.point
         self.seconds = Histogram()
         self.is_read: Callable[[int], bool] = lambda index: False
-        """Whether somebody may be reading the files of a snapshot before an index."""
+        """Returns whether a transfer or an upload may be reading the files of a snapshot older than an index."""
         self.taken = self.freed_bytes = 0
         self._ready_loop, self._folder, self._settings = ready_loop, folder, settings
         self._fail, self._saved = fail, saved
         self._since = time.monotonic() - settings.min_interval_secs
         self._task: asyncio.Task[None] | None = None
         self._thread = ThreadPoolExecutor(1, "raftlog-snapshots")
-        """Its own: entries must not wait to be applied behind what clients have asked of the others."""
+        """A dedicated thread, so that applying is not kept paused by client work queued in the default executor."""
         self._unnamed: list[tuple[int, list[Path]]] = []
-        """Garbage, with the index of the first snapshot on the disk that no longer names it."""
+        """Files to delete, with the index of the first saved snapshot that no longer refers to them."""
 
     def tick(self) -> None:
-        """Look whether one is due, and whether the log can let go of more. Called on every tick."""
+        """Start a snapshot if one is due, compact the log and delete unused files. This is called on every tick."""
         ready_loop, settings = self._ready_loop, self._settings
         behind = ready_loop.applied - self.newest.index
         if settings.enabled and behind > 0:
@@ -72,7 +75,7 @@ class Snapshotter:
         self._collect_garbage()
 
     def take(self) -> asyncio.Task[None]:
-        """Take a snapshot of what is applied now, unless one is being taken; return the task that does it."""
+        """Start a snapshot of the applied state, unless one is in progress, and return its task."""
         if self._task is None or (self._task.done() and not self._ready_loop.is_installing):
             ready_loop = self._ready_loop
             ready_loop.core.snapshot_started()
@@ -82,9 +85,12 @@ class Snapshotter:
         return self._task
 
     async def cover_applied(self) -> None:
-        """Return once a snapshot holds all that is applied now; one that is already being taken may hold less."""
+        """Wait until a snapshot covers everything that is applied now.
+
+        One that is already in progress may cover less.
+        """
         applied = self._ready_loop.applied
-        await asyncio.shield(self.take())  # cancelled, it would leave applying paused
+        await asyncio.shield(self.take())  # Cancelling the task would leave applying paused.
         if self.newest.index < applied:
             await asyncio.shield(self.take())
 
@@ -92,7 +98,7 @@ class Snapshotter:
         start, loop = time.perf_counter(), asyncio.get_running_loop()
         ready_loop, machine = self._ready_loop, self._ready_loop.machine
         if ready_loop.stopped:
-            return  # an entry may be applied half
+            return  # An entry may be only partly applied.
         try:
             machine.flush()
             garbage, machine.garbage = machine.garbage, []
@@ -122,7 +128,10 @@ class Snapshotter:
         self._saved(snapshot)
 
     def install(self, fetcher: SnapshotFetcher) -> asyncio.Task[None]:
-        """Have the machine become what was fetched; return the task that does it, which raises what goes wrong."""
+        """Start to replace the state machine's state with the fetched snapshot.
+
+        The returned task raises any failure.
+        """
         self._task = asyncio.get_running_loop().create_task(self._install(fetcher, self._task))
         return self._task
 
@@ -134,9 +143,8 @@ class Snapshotter:
         def restored() -> StateMachine:
             place_tails(snapshot, tails, machine.folder)
             self._folder.save(snapshot)
-            return machine.successor(
-                snapshot.state
-            )  # only now: it removes files that the snapshot before names
+            # This must come after the save, because it deletes files that the previous snapshot refers to.
+            return machine.successor(snapshot.state)
 
         if before is not None:
             await before
@@ -149,12 +157,12 @@ class Snapshotter:
         self.newest, fetcher.pending = snapshot.point, None
 
     def _collect_garbage(self) -> None:
-        """Remove the files of deleted records, unless somebody is reading an earlier snapshot that names them."""
+        """Delete the files of deleted records, unless an older snapshot that refers to them is being read."""
         while self._unnamed and not self.is_read(self._unnamed[0][0]):
             asyncio.get_running_loop().run_in_executor(None, _remove, self._unnamed.pop(0)[1])
 
     def _compact(self) -> None:
-        """Drop what the newest snapshot covers, save what followers that are heard from still need."""
+        """Drop the log entries that the newest snapshot covers, except those that active followers still need."""
         first = self._ready_loop.log.first_index
         upto = self.newest.index
         if upto < first:
@@ -169,7 +177,8 @@ class Snapshotter:
             oldest = upto - self._settings.keep_entries_max
             upto = max(oldest, min([upto, *needed]))
             if upto < self.newest.index and upto - first < self._settings.log_threshold // 2:
-                return  # they catch up in a moment; segments are dropped whole, so wait for them
+                # Only entire segments can be deleted, so wait for the followers, which will catch up soon.
+                return
         if upto >= first:
             self._ready_loop.between_writes(lambda: self._drop(upto))
 
@@ -177,7 +186,10 @@ class Snapshotter:
         self.freed_bytes += self._ready_loop.compact(upto)
 
     async def close(self) -> None:
-        """Wait for the one that is being taken or installed: no other process may open the folder before."""
+        """Wait for the snapshot that is being taken or installed.
+
+        No other process may open the directory until then.
+        """
         if self._task is not None:
             await asyncio.wait([self._task])
 

@@ -1,7 +1,7 @@
-"""Getting a snapshot from a leader: the follower pulls, in pieces, only what its own files lack.
+"""Snapshot transfer. A follower pulls from the leader, in chunks, only the data that its own files lack.
 
-The leader answers pulls and keeps nothing in mind for them. What was pulled waits beside the partitions'
-files until its checksums agree with the snapshot; only then does the core hear of the snapshot at all.
+The leader answers each pull request without keeping any state for the transfer. The follower stores the
+pulled data in a separate directory, and passes the snapshot to the core only after the checksums match.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _PAUSE_MAX_S: Final = 2.0
 
 
 def shard_in(body: bytes, shards: int) -> int:
-    """Return the shard that a PULL or a FAILED frame is about. Raises ProtocolError."""
+    """Return the shard that a PULL or FAILED frame refers to. Raises ProtocolError."""
     try:
         return range(shards).index(json.loads(body or b"{}").get("shard", 0))
     except (ValueError, AttributeError) as error:
@@ -58,7 +58,9 @@ def shard_in(body: bytes, shards: int) -> int:
 class SnapshotServer:
     """Answers pull requests.
 
-    codec: how what is sent is compressed. slots: one for each that is answered; the rest wait.
+    Args:
+        codec: The compression for the partition data that is sent.
+        slots: Limits how many requests are answered concurrently. The others wait.
     """
 
     def __init__(
@@ -71,11 +73,11 @@ class SnapshotServer:
 
     @property
     def is_busy(self) -> bool:
-        """Whether a follower seems to be in the middle of pulling."""
+        """Whether a pull request is in progress, or was answered so recently that another is expected."""
         return bool(self._tasks) or time.monotonic() < self._busy_until
 
     def pull(self, inbound: InboundPeer, body: bytes) -> None:
-        """Answer one pull; what makes no sense raises ProtocolError."""
+        """Start to answer a pull request. Raises ProtocolError if it is invalid."""
         try:
             asked = json.loads(body)
             path = self._path(asked)
@@ -97,7 +99,8 @@ class SnapshotServer:
     def _path(self, asked: dict[str, Any]) -> Path | None:
         if asked["what"] == "snapshot":
             return None
-        folder = str(asked["topic"])  # as the snapshot names it: the topic may have been deleted since
+        # Use the snapshot's directory name, because the topic may have been deleted since.
+        folder = str(asked["topic"])
         if not valid_topic(folder.replace("~", "-").encode()):
             raise ValueError("no such topic")
         piece = Piece(int(asked["base"]), 0, 0, int(asked.get("generation", 0)))
@@ -115,7 +118,10 @@ class SnapshotServer:
             self._busy_until = time.monotonic() + _NEXT_PULL_S
 
     def _read_snapshot(self, head: bytes, offset: int, length: int) -> bytes:
-        """Return a part of the newest snapshot that begins with head; all of it for an earlier version's length 0."""
+        """Return part of the newest snapshot file that starts with ``head``.
+
+        A ``length`` of 0, which older versions send, reads to the end of the file.
+        """
         for path in reversed(self._folder.paths()):
             with path.open("rb") as file:
                 if file.read(len(head)) == head:
@@ -131,7 +137,7 @@ class SnapshotServer:
 
 @dataclass(frozen=True, slots=True)
 class FileTail:
-    """What a local file lacks. start: the local length from which data continues it."""
+    """The pulled data that a local file lacks. It is stored at ``path``, and continues the file at byte ``start``."""
 
     topic: str
     partition: int
@@ -141,10 +147,12 @@ class FileTail:
 
 
 class SnapshotFetcher:
-    """Fetches a snapshot that a leader offers.
+    """Fetches a snapshot that the leader offers.
 
-    folder: where pulled pieces wait until they are installed. codec: how they are compressed on the way. ready: given
-    the leader's message once all that it names is here and verified.
+    Args:
+        folder: The directory that holds pulled data until it is installed.
+        codec: The compression of the data in transit.
+        ready: Called with the leader's message once all of the snapshot's data has been pulled and verified.
     """
 
     def __init__(
@@ -165,7 +173,7 @@ class SnapshotFetcher:
         self._tail_numbers = itertools.count()
 
     def offered(self, point: SnapshotPoint, message: Message) -> None:
-        """Begin to fetch, unless a fetch is under way."""
+        """Start to fetch the snapshot, unless one is being fetched or is waiting to be installed."""
         if self.pending is None and (self._task is None or self._task.done()):
             self._task = asyncio.get_running_loop().create_task(self._fetch(point, message))
 
@@ -180,7 +188,8 @@ class SnapshotFetcher:
             log.warning(
                 "cannot fetch the snapshot at %d: %s", point.index, str(error) or type(error).__name__
             )
-            await asyncio.sleep(self._pause_s)  # the leader offers it again as soon as it hears of this
+            # Back off, because the leader offers the snapshot again as soon as it learns of the failure.
+            await asyncio.sleep(self._pause_s)
             self._pause_s = min(2 * self._pause_s, _PAUSE_MAX_S)
             link.send([frame(FrameKind.FAILED, json.dumps(self._where).encode())])
             link.flush()
@@ -213,7 +222,7 @@ class SnapshotFetcher:
             puller.close()
 
     async def _pull_snapshot(self, puller: SnapshotConnection) -> Snapshot:
-        """Pull the leader's newest snapshot, and keep to that one if it takes another meanwhile."""
+        """Pull the leader's newest snapshot file, and stay with that file even if the leader takes a newer one."""
         asked = {**self._where, "what": "snapshot", "length": PIECE_BYTES}
         parts = [await puller.pull(asked)]
         while len(parts[-1]) == PIECE_BYTES:
@@ -225,7 +234,9 @@ class SnapshotFetcher:
         self, puller: SnapshotConnection, topic: str, number: int, piece: Piece, have: Piece
     ) -> FileTail | None:
         if have.length >= piece.length:
-            return None  # committed here already, and restore() holds its checksum to the snapshot's
+            # The local file already has these committed bytes, and restore() checks them against the
+            # snapshot's checksum.
+            return None
         path = self._folder / f"{next(self._tail_numbers):08d}.tail"
         crc, at = have.crc, have.length
         with path.open("wb") as file:
@@ -251,20 +262,22 @@ class SnapshotFetcher:
 
 
 def place_tails(snapshot: Snapshot, tails: list[FileTail], topics: Path) -> None:
-    """Put what was pulled behind what the local files hold, for good. Raises OSError. O(bytes pulled + files)."""
+    """Append the pulled data to the local files, and sync them. Raises OSError. O(bytes pulled + files)."""
     for tail in tails:
         folder = topics / tail.topic / str(tail.partition)
         folder.mkdir(parents=True, exist_ok=True)
         with (folder / tail.piece.name).open("ab") as file, tail.path.open("rb") as pulled:
-            file.truncate(tail.start)  # what was applied meanwhile is in the tail too
+            # The tail also contains anything that was applied since the pull began.
+            file.truncate(tail.start)
             shutil.copyfileobj(pulled, file, PIECE_BYTES)
         tail.path.unlink()
-    # Also those that were complete here: the log that could rebuild them is about to go.
+    # Files that were already complete are synced too, because the log that could rebuild them is about to be
+    # dropped.
     sync_files(topics / topic / str(number) / piece.name for topic, number, piece in pieces_of(snapshot))
 
 
 class SnapshotConnection:
-    """A connection on which pieces are asked for, one after the other."""
+    """A connection on which a follower sends pull requests, one at a time."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
@@ -273,7 +286,7 @@ class SnapshotConnection:
 
     @classmethod
     async def connect(cls, address: str, peers: Peers) -> SnapshotConnection:
-        """Dial a peer. Raises OSError, TimeoutError or ProtocolError."""
+        """Connect to a peer and exchange HELLO frames. Raises OSError, TimeoutError or ProtocolError."""
         async with asyncio.timeout(_TIMEOUT_S):
             reader, writer = await peers.dial(address)
             puller = cls(reader, writer)
@@ -284,7 +297,7 @@ class SnapshotConnection:
         return puller
 
     async def pull(self, asked: dict[str, Any]) -> bytes:
-        """Ask for one piece. Raises OSError, TimeoutError or ProtocolError."""
+        """Send a pull request and return the data. Raises OSError, TimeoutError or ProtocolError."""
         self._writer.write(frame(FrameKind.PULL, json.dumps(asked).encode()))
         async with asyncio.timeout(_TIMEOUT_S):
             kind, body = await self.receive()
@@ -302,5 +315,4 @@ class SnapshotConnection:
         return self._ready.pop(0)
 
     def close(self) -> None:
-        """Hang up."""
         self._writer.close()
