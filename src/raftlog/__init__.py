@@ -1,1 +1,1 @@
-"""A Raft-replicated message log that speaks Kafka's protocol."""
+"""A Raft-replicated message log that implements the Kafka protocol."""

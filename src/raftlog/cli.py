@@ -1,4 +1,4 @@
-"""The raftlog program: run a node, or manage a running one.
+"""The raftlog command, which runs a node or manages a running one.
 
     raftlog serve --config FILE
     raftlog check-config --config FILE
@@ -8,10 +8,19 @@
     raftlog add-node ID --kafka A --peer A --node-admin A [--learner] [--admin HOST:PORT]
     raftlog replace-node ID | remove-node ID | transfer ID [--admin HOST:PORT]
 
-A node with [security] is asked with --user NAME [--ca-file FILE].
-Data goes to stdout as JSON, everything else to stderr. Exit: 0 done, 1 the node said no, 64 bad usage or
-config, 65 damaged data, 69 the node cannot be reached, 71 out of memory, 74 the disk refuses,
-78 the data needs a newer raftlog.
+To manage a node that has a [security] table, add --user NAME [--ca-file FILE].
+
+Results are written to stdout as JSON, and everything else goes to stderr. The exit codes are:
+
+    0   success
+    1   the node rejected the request
+    64  invalid usage or configuration
+    65  corrupt data
+    69  the node is unreachable
+    70  any other error
+    71  out of memory
+    74  a disk operation failed
+    78  the data requires a newer raftlog
 """
 
 from __future__ import annotations
@@ -42,13 +51,19 @@ from raftlog.errors import ConfigError, RaftlogError, failure_of
 
 SECONDS_MAX = 86_400.0
 UNSAFE_NO_SYNC = "RAFTLOG_UNSAFE_NO_FSYNC"
-"""Set to 1, nothing is synced: power loss then loses acked messages. Only for tests that show just that."""
+"""If this variable is 1, the WAL is not synced, so a power failure loses acknowledged messages.
+
+It exists only for tests that demonstrate that loss.
+"""
 
 FILE_BYTES_MAX = "RAFTLOG_TEST_FILE_BYTES_MAX"
-"""No file may grow beyond so many bytes: a full disk, for tests, without filling one."""
+"""A variable that limits the size of every file, so that tests can simulate a full disk without filling one."""
 
 PASSWORD = "RAFTLOG_PASSWORD"
-"""Holds the password of --user, which is otherwise read from stdin. Arguments are visible to all users."""
+"""The variable that holds the password for --user, which is otherwise read from stdin.
+
+There is no option for the password, because command-line arguments are visible to all users.
+"""
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -80,7 +95,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _seconds(text: str) -> float:
-    """Return a time-out in seconds. Raises ValueError for none that a socket takes."""
+    """Parse a timeout in seconds. Raises ValueError unless it is positive and at most SECONDS_MAX."""
     seconds = float(text)
     if not 0 < seconds <= SECONDS_MAX:
         raise ValueError
@@ -174,11 +189,10 @@ def _serve(options: argparse.Namespace) -> int:
         limit = int(os.environ[FILE_BYTES_MAX])
         resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit))
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-    # kio imports Hypothesis wherever that is installed, which would take a fifth of a node's start.
+    # kio imports Hypothesis if it is installed, which would take a fifth of a node's startup time.
     sys.modules.setdefault("hypothesis", None)  # type: ignore[arg-type]
-    sys.setswitchinterval(
-        0.0005
-    )  # so long the event loop waits for a snapshot's thread, after each system call
+    # After each system call, the event loop can wait this long for a snapshot thread to release the GIL.
+    sys.setswitchinterval(0.0005)
     try:
         import uvloop
     except ImportError:
@@ -281,7 +295,8 @@ def _restore(options: argparse.Namespace) -> int:
         config.data_dir / "snapshots", keep=settings.retention_count, codec=settings.compression
     )
     if not config.join:
-        # It begins a new cluster, as at a first start: the members of the old one would be known by their old folders.
+        # The node founds a new cluster, as on a first start. The old membership would identify its members by
+        # their old data directories.
         founders = tuple(sorted(peer.id for peer in config.peers))
         point = replace(snapshot.point, membership=Membership(voters=founders, founding=True))
         snapshot = replace(snapshot, point=point)
@@ -313,7 +328,7 @@ def _add_node(options: argparse.Namespace) -> int:
 
 
 def _login(options: argparse.Namespace) -> tuple[ssl.SSLContext | None, str]:
-    """Return the TLS context and the Authorization header for --user; neither without it."""
+    """Return the TLS context and the Authorization header for --user, or (None, "") without that option."""
     if options.user is None:
         if options.ca_file:
             raise ConfigError("--ca-file requires --user")
@@ -327,7 +342,7 @@ def _login(options: argparse.Namespace) -> tuple[ssl.SSLContext | None, str]:
 
 
 def _call(options: argparse.Namespace, method: str, path: str, body: bytes | None = None) -> int:
-    """Ask a node, and once more the leader that it names."""
+    """Send a request to a node. If it responds that another node is the leader, retry once there."""
     admin = options.admin
     context, authorization = _login(options)
     for _ in range(2):

@@ -1,8 +1,8 @@
-"""The one config file: who this node is, where it listens, whom it knows, and how careful and how fast it is.
+"""A node's config file, which sets its identity, addresses, peers, limits and timing.
 
-TOML, checked key by key. The environment overrides some keys (names in ENVIRONMENT),
-so that a secret or a bucket need not be written into a file. Credentials are never read from here: boto3
-finds them.
+The file is TOML, and every key is validated. Environment variables override some keys (see ENVIRONMENT), so
+that settings such as the bucket need not be written into the file. S3 credentials are never read from the
+file, because boto3 finds them itself.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ ENVIRONMENT: Final[dict[str, tuple[str, str]]] = {
     "S3_PREFIX": ("object_store", "s3_prefix"),
     "S3_ENDPOINT_URL": ("object_store", "s3_endpoint_url"),
 }
-"""What the environment overrides. Each name also works with RAFTLOG_ before it."""
+"""The table and key that each environment variable overrides. Each name also works with the prefix RAFTLOG_."""
 
 BYTES_MAX: Final = 256 * 1024
 SHARDS_MAX: Final = 64
@@ -42,8 +42,11 @@ PROFILES: Final = {
     "default": {"tick_ms": 40, "heartbeat_ticks": 1, "election_ticks": 10},
     "tuned": {"tick_ms": 10, "heartbeat_ticks": 2, "election_ticks": 12},
 }
-"""default: a new leader within 1 s of the old one's death; tuned: within 0.4 s, for a quiet machine and
-network."""
+"""The timing profiles.
+
+With "default", a new leader is elected within 1 s of the old one's failure. With "tuned", that takes at most
+0.4 s, but it needs a lightly loaded machine and network.
+"""
 
 
 M = TypeVar("M", bound=BaseModel)
@@ -54,9 +57,13 @@ class _Model(BaseModel):
 
 
 class Address(_Model):
-    """Where one node is found, each as host:port. admin serves health, status, metrics and registers over
-    HTTP. published: how clients reach its Kafka listener who are elsewhere, behind a forwarded port, and come in
-    by kafka.published_listen; "" when there is no such way."""
+    """A node's addresses, each as host:port.
+
+    Attributes:
+        admin: Serves health, status, metrics and registers over HTTP.
+        published: The Kafka address for clients outside the node's network, such as a forwarded port that
+            leads to kafka.published_listen. It is "" if there is none.
+    """
 
     kafka: str
     peer: str
@@ -79,13 +86,17 @@ class Address(_Model):
 
 
 class Peer(Address):
-    """A node of the cluster and its id, which no other node has or had."""
+    """A node's addresses and its id, which must never be used for another node."""
 
     id: int = Field(ge=1, lt=1 << 31)
 
 
 class Timing(_Model):
-    """Election: no word from a leader for election_ticks to 2 × election_ticks − 1 ticks."""
+    """Raft timing. A value of 0 takes the profile's value.
+
+    A follower starts an election after hearing nothing from a leader for a random time between election_ticks
+    and 2 × election_ticks − 1 ticks.
+    """
 
     tick_ms: int = Field(default=0, ge=0, le=10_000)
     heartbeat_ticks: int = Field(default=0, ge=0, le=100)
@@ -93,25 +104,24 @@ class Timing(_Model):
 
 
 class SnapshotSettings(_Model):
-    """When snapshots are taken, how they are packed and how many are kept."""
+    """When snapshots are taken, how they are compressed, and how many are kept."""
 
     enabled: bool = True
     log_threshold: int = Field(default=10_000, ge=1)
     log_bytes_threshold: int = Field(default=128 << 20, ge=1 << 20)
-    """Large entries fill a disk long before there are many of them."""
+    """The WAL size that triggers a snapshot. Large entries can fill a disk long before log_threshold is reached."""
     time_threshold_secs: float = Field(default=300.0, gt=0)
     min_interval_secs: float = Field(default=5.0, ge=0)
-    """No two are taken sooner after each other by entries alone: under load, that would be several a
-    second."""
+    """The minimum time between snapshots that the log's size triggers. Under load there would be several per second."""
     max_concurrent: int = Field(default=2, ge=1, le=16)
     compression: Literal["none", "gzip", "zstd"] = "zstd"
     retention_count: int = Field(default=3, ge=1, le=1_000)
     keep_entries_max: int = Field(default=100_000, ge=0)
-    """Entries kept behind a snapshot for followers that are heard from and still need them."""
+    """The limit on the entries before a snapshot that are kept for active followers that still need them."""
 
 
 class ObjectStoreSettings(_Model):
-    """Where snapshots are copied to: nowhere, or a bucket."""
+    """The bucket, if any, to which snapshots are uploaded."""
 
     backend: Literal["none", "s3"] = "none"
     s3_bucket: str = ""
@@ -122,7 +132,7 @@ class ObjectStoreSettings(_Model):
 
 
 class KafkaSettings(_Model):
-    """What clients may do. request_bytes_max: larger requests close their connection."""
+    """Settings and limits for Kafka clients. A request larger than ``request_bytes_max`` closes its connection."""
 
     retention_check_s: float = Field(default=30.0, gt=0)
     auto_create_topics: bool = True
@@ -131,21 +141,30 @@ class KafkaSettings(_Model):
     batch_bytes_max: int = Field(default=8 << 20, ge=1 << 10, le=64 << 20)
     connections_max: int = Field(default=1_000, ge=1)
     connections_per_client_max: int = Field(default=0, ge=0)
-    """Of one address; 0: no bound of its own."""
+    """The limit on connections from one client address. With 0, only connections_max applies."""
     unread_bytes_per_connection_max: int = Field(default=1 << 20, ge=1)
-    """Answers that a client leaves unread before its next request waits; the next two: all of an address, all."""
+    """The limit on a connection's unread response bytes, above which its next request waits.
+
+    The next two settings are the same limit for one client address and for all clients.
+    """
     unread_bytes_per_client_max: int = Field(default=64 << 20, ge=1)
     unread_bytes_max: int = Field(default=256 << 20, ge=1)
     arriving_bytes_max: int = Field(default=256 << 20, ge=1)
-    """Large requests that are received at the same time."""
+    """The limit on the total size of large requests that are being received at the same time."""
     produce_timeout_ms_max: int = Field(default=60_000, ge=1)
     follower_fetch: bool = False
-    """Whether a follower that hears its leader answers fetches with what it has applied."""
+    """Whether a follower that is in contact with its leader serves fetches from the entries that it has applied."""
     fetch_staleness_ms: int = Field(default=1_000, ge=0)
-    """A fetch from a follower sees all that was acknowledged this long before it. 0: linearizable, on a leader too."""
+    """A fetch from a follower sees everything that was acknowledged at least this long before it.
+
+    With 0, fetches are linearizable, including those from the leader.
+    """
     published_listen: str = ""
-    """host:port of a second listener. A client is told the addresses that fit the listener it came in by, as with
-    Kafka's advertised.listeners: by this one, each peer's ``published``."""
+    """The host:port of a second Kafka listener.
+
+    As with Kafka's advertised.listeners, a client is given the addresses that belong to the listener that it
+    connected to. For this listener, those are the peers' ``published`` addresses.
+    """
 
     @field_validator("published_listen")
     @classmethod
@@ -156,19 +175,21 @@ class KafkaSettings(_Model):
 
 
 class GroupSettings(_Model):
-    """Consumer groups. session_timeout_ms_min, session_timeout_ms_max: what a consumer may ask for."""
+    """Consumer group settings, including the range of session timeouts that a consumer may request."""
 
     initial_delay_ms: int = Field(default=500, ge=0, le=60_000)
-    """How long an empty group waits for more members after each that joins, so that five that are started together
-    are one rebalance."""
+    """How long an empty group waits for more members after each join.
+
+    Consumers that start together then cause only one rebalance.
+    """
     session_timeout_ms_min: int = Field(default=6_000, ge=1)
     session_timeout_ms_max: int = Field(default=1_800_000, ge=1)
     offsets_retention_s: float = Field(default=7 * 86_400.0, gt=0)
-    """How long offsets are kept after their group's last member has gone."""
+    """How long offsets are kept after their group's last member has left."""
 
 
 class TransactionSettings(_Model):
-    """Transactions. timeout_ms_max: the longest transaction.timeout.ms that a producer may ask for."""
+    """Transaction settings. ``timeout_ms_max`` is the largest transaction.timeout.ms that a producer may request."""
 
     timeout_ms_max: int = Field(default=900_000, ge=1)
     id_retention_s: float = Field(default=7 * 86_400.0, gt=0)
@@ -176,7 +197,11 @@ class TransactionSettings(_Model):
 
 
 class SecuritySettings(_Model):
-    """TLS on every port, and users. peer_name: a DNS name that the certificates of members have, and no others."""
+    """TLS on every port, and user authentication.
+
+    Attributes:
+        peer_name: A DNS name that must be in the certificate of every member, and in no other certificate.
+    """
 
     cert_file: Path
     key_file: Path
@@ -186,7 +211,7 @@ class SecuritySettings(_Model):
 
 
 class NodeConfig(_Model):
-    """Everything one node is told."""
+    """The complete configuration of one node."""
 
     cluster: str = Field(min_length=1, max_length=100)
     node_id: int = Field(ge=1, lt=1 << 31)
@@ -194,9 +219,12 @@ class NodeConfig(_Model):
     peers: tuple[Peer, ...] = Field(min_length=1, max_length=100)
     rack: str = Field(default="", max_length=100)
     join: bool = False
-    """True for a node that is added to a running cluster: it waits to be told the membership."""
+    """Whether this node joins an existing cluster. It then waits to receive the membership from the leader."""
     shards: int = Field(default=1, ge=1, le=SHARDS_MAX)
-    """Raft groups, each with a leader of its own; the same on all members, and fixed when the cluster is founded."""
+    """The number of Raft groups, each of which has its own leader.
+
+    It must be the same on all members, and cannot be changed after the cluster is created.
+    """
     replication_factor: int = Field(default=0, ge=0)
     min_insync: int = Field(default=0, ge=0)
     profile: Literal["default", "tuned"] = "default"
@@ -208,7 +236,11 @@ class NodeConfig(_Model):
     transactions: TransactionSettings = TransactionSettings()
     security: SecuritySettings | None = None
     allow_plaintext: bool = False
-    """Whether it may listen beyond loopback without security. Left out, only a node that has data already may."""
+    """Whether the node may listen on non-loopback addresses without [security].
+
+    If the key is omitted, that is allowed only for a node that already has data and has never run with
+    [security].
+    """
 
     @model_validator(mode="after")
     def _fits_together(self) -> NodeConfig:
@@ -245,7 +277,7 @@ class NodeConfig(_Model):
         return self
 
     def _may_predate_opt_in(self) -> bool:
-        """Whether the file lacks allow_plaintext, and the node has run before, but never with [security]."""
+        """Return whether allow_plaintext is omitted and the node has run before, but never with [security]."""
         if "allow_plaintext" in self.model_fields_set:
             return False
         try:
@@ -256,7 +288,7 @@ class NodeConfig(_Model):
 
     @property
     def exposed(self) -> list[str]:
-        """The addresses beyond loopback on which it listens without security."""
+        """The non-loopback addresses on which the node listens without TLS and authentication."""
         listens = (self.own.kafka, self.own.peer, self.own.admin, self.kafka.published_listen)
         return (
             [] if self.security else [address for address in listens if address and not _is_loopback(address)]
@@ -264,11 +296,11 @@ class NodeConfig(_Model):
 
     @property
     def own(self) -> Peer:
-        """This node among the peers."""
+        """This node's entry in ``peers``."""
         return next(peer for peer in self.peers if peer.id == self.node_id)
 
     def tick(self, key: Literal["tick_ms", "heartbeat_ticks", "election_ticks"]) -> int:
-        """Return a timing value: the one written, else the profile's."""
+        """Return a timing value from [timing], or from the profile if it is not set there."""
         return getattr(self.timing, key) or PROFILES[self.profile][key]
 
 
@@ -301,8 +333,8 @@ def require_private(path: Path) -> None:
 
 
 def _text(path: Path) -> str:
-    """Return a file's text. Raises ConfigError for what is no file or too long to be a configuration."""
-    if path.exists() and not path.is_file():  # a FIFO would block, a device may never end
+    """Return a file's text. Raises ConfigError if it is not a regular file or is larger than BYTES_MAX."""
+    if path.exists() and not path.is_file():  # Reading a FIFO would block, and a device may never end.
         raise ConfigError(f"{path} is not a regular file")
     with path.open("rb") as file:
         content = file.read(BYTES_MAX + 1)
@@ -322,7 +354,10 @@ def read_toml(path: Path) -> dict[str, Any]:
 
 
 def load(path: Path, environment: Mapping[str, str] = os.environ) -> NodeConfig:
-    """Read a config file. Raises ConfigError with file and key. Paths in it are relative to its folder."""
+    """Read a config file. Relative paths in it are resolved against its directory.
+
+    Raises ConfigError, whose message names the file and the key.
+    """
     raw = read_toml(path)
     for name, (table, key) in ENVIRONMENT.items():
         value = environment.get(name, environment.get(f"RAFTLOG_{name}"))
@@ -343,7 +378,7 @@ def parse(raw: dict[str, Any], name: str) -> NodeConfig:
 
 
 def validated(model: type[M], raw: dict[str, Any], name: str) -> M:
-    """Return raw as a model. Raises ConfigError with name, which is the file's, and the key."""
+    """Validate ``raw`` against a model. Raises ConfigError, whose message gives the file ``name`` and the key."""
     try:
         return model.model_validate(raw)
     except ValidationError as error:

@@ -1,13 +1,14 @@
-"""Runs data-driven Raft scenarios: a command, `----`, and what must come of it.
+"""Runs data-driven Raft scenarios, each a series of commands followed by `----` and the expected output.
 
-    python -m raftlog.conformance PATH…     a file or a folder; exits 1 when one differs
+    python -m raftlog.conformance PATH…     PATH is a file or a directory; exits with 1 on a mismatch
 
-The scenario language is that of etcd's raft (github.com/etcd-io/raft, testdata): a whole cluster driven by
-text, and two pure parts, quorum and membership changes. Our own golden transcripts are written in it too.
+The scenario language is that of etcd's raft (github.com/etcd-io/raft, testdata). It can drive an entire
+cluster, or test the quorum and membership functions in isolation. raftlog's own golden transcripts use it
+too.
 
-What is compared: every Ready (leader, role, hard state, entries, snapshot, committed entries, messages,
-whether it must be synced), every message received or dropped, every status, log and error. What is not: the
-log lines of that implementation (INFO, DEBUG, WARN), and the chart that `committed` draws before its result.
+The comparison covers every Ready (leader, role, hard state, entries, snapshot, committed entries, messages
+and the must-sync flag), every message that is received or dropped, and every status, Raft log and error. It
+ignores etcd's log lines (INFO, DEBUG, WARN, ERROR) and the chart that `committed` prints before its result.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _LOG_LEVELS = ("INFO ", "DEBUG ", "WARN ", "ERROR ")
 
 @dataclass(frozen=True, slots=True)
 class Mismatch:
-    """A command whose outcome was not the expected one."""
+    """A command whose output differs from the expected output."""
 
     path: Path
     command: ScenarioCommand
@@ -66,7 +67,7 @@ def parse(text: str) -> Iterator[ScenarioCommand]:
 
 
 def _arguments(command: str) -> tuple[list[str], dict[str, str]]:
-    """Split a command; the blanks inside parentheses belong to their argument."""
+    """Split a command into arguments and key=value options. Spaces inside parentheses do not end an argument."""
     parts: list[str] = []
     depth = 0
     for part in command.replace(", ", ",").split():
@@ -81,7 +82,7 @@ def _arguments(command: str) -> tuple[list[str], dict[str, str]]:
 
 
 def comparable(command: ScenarioCommand, lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the lines of an outcome that are compared."""
+    """Return the lines of a command's output that are compared."""
     if command.name == "committed":
         return tuple(line.replace("<empty majority quorum>", "") for line in lines[-1:])
     kept = tuple(line.rstrip() for line in lines if not line.lstrip().startswith(_LOG_LEVELS))
@@ -89,9 +90,9 @@ def comparable(command: ScenarioCommand, lines: tuple[str, ...]) -> tuple[str, .
 
 
 def run_file(path: Path) -> list[Mismatch]:
-    """Run one scenario file; return the commands whose outcome differs.
+    """Run one scenario file, and return a list with its first mismatch, if any.
 
-    A file stops at its first, since what follows rests on it.
+    The run stops there, because later commands depend on the earlier ones.
     """
     runner = _runner_of(path)
     for command in parse(path.read_text(encoding="utf-8")):
@@ -111,7 +112,7 @@ def _runner_of(path: Path) -> Callable[[ScenarioCommand], str]:
 
 
 def run_quorum(command: ScenarioCommand) -> str:
-    """Compute what a quorum has committed, or how a vote stands."""
+    """Compute a quorum's committed index, or the result of a vote."""
     incoming, outgoing = (_ids(command.options.get(key, "")) for key in ("cfg", "cfgj"))
     order = incoming + [node for node in outgoing if node not in incoming]
     if command.name == "committed":
@@ -135,7 +136,7 @@ def parse_changes(text: str) -> tuple[Change, ...]:
 
 
 class MembershipScenario:
-    """Membership changes alone, without a cluster. Each command stands one log index after the one before."""
+    """Runs membership changes without a cluster. Each command advances the log by one index."""
 
     def __init__(self) -> None:
         self.config = Configuration()
@@ -143,7 +144,7 @@ class MembershipScenario:
         self.last_index = 0
 
     def run(self, command: ScenarioCommand) -> str:
-        """Apply one change; return the configuration and progress, or why it is refused."""
+        """Apply one change, and return the configuration and progress as text, or the error if it is rejected."""
         changer = Changer(self.config, self.tracked, max(self.last_index, 1), inflight_max=10)
         self.last_index += 1
         changes = parse_changes(" ".join(command.body))
@@ -162,7 +163,7 @@ class MembershipScenario:
 
 
 def main(paths: list[str]) -> int:
-    """Run every scenario under the given paths; print what differs; return the exit code."""
+    """Run every scenario under the given paths, print the mismatches, and return the exit code."""
     if missing := [path for path in paths if not Path(path).exists()]:
         print(f"no such file or directory: {missing[0]}; {_USAGE}", file=sys.stderr)
         return 64

@@ -1,4 +1,4 @@
-"""What all that write to the disk share: durable names, early writeback, and errors that say what to do."""
+"""Helpers for writing to disk: directory syncs, early writeback, and errors with actionable hints."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _WRITEBACK: Final = ThreadPoolExecutor(1, "raftlog-writeback")
 
 
 def sync_folder(folder: Path) -> None:
-    """Make the names in a folder durable."""
+    """Sync a directory, which makes the creation, renaming and deletion of its files durable."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
@@ -27,13 +27,13 @@ def sync_folder(folder: Path) -> None:
 
 
 def start_writeback(path: Path) -> None:
-    """Ask Linux to begin writing what a file has in the page cache, so that its sync is no flood that stalls the log's.
+    """Ask Linux to start writing a file's dirty pages, so that a later sync is small and does not stall the WAL's.
 
-    Only advice: it returns at once, makes nothing durable, and leaves errors for the sync to report.
+    This is only a hint. It returns at once, makes nothing durable, and leaves errors for the sync to report.
     Source: sync_file_range(2); PostgreSQL's checkpoint_flush_after.
     """
     if hasattr(_LIBC, "sync_file_range"):
-        with contextlib.suppress(RuntimeError):  # no thread can be started
+        with contextlib.suppress(RuntimeError):  # Raised if no thread can be started.
             _WRITEBACK.submit(_write_back, path)
 
 
@@ -43,7 +43,7 @@ def _write_back(path: Path) -> None:
 
 
 def storage_error(what: str, error: OSError) -> StorageError:
-    """Return an OSError as what a person can act on."""
+    """Convert an OSError to a StorageError, with a hint for the user if the cause is a common one."""
     hints = {
         errno.ENOSPC: "the disk is full; free up space and restart the node",
         errno.EFBIG: "the file size limit was reached; raise it and restart the node",

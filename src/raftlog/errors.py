@@ -1,12 +1,12 @@
-"""What can go wrong, said for a person.
+"""raftlog's exceptions, whose messages are written for the user.
 
-RaftlogError            everything below; carries a hint
-├── ConfigError         the config file or a command line is wrong           (exit 64)
-├── CorruptError        what is on disk is not what was written              (exit 65)
+RaftlogError            the base class, with an optional hint                (exit 70)
+├── ConfigError         the config file or the command line is invalid       (exit 64)
+├── CorruptError        the data on disk is corrupt                          (exit 65)
 ├── VersionError        the data was written by a newer raftlog              (exit 78)
 ├── OutOfMemory         this node ran out of memory                          (exit 71)
-├── StorageError        the disk refuses: full, read-only, failing           (exit 74)
-└── ProtocolError       a peer or a client broke the protocol                (that connection is closed)
+├── StorageError        the disk is full, read-only or failing               (exit 74)
+└── ProtocolError       a peer or a client violated the protocol             (its connection is closed)
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import logging
 
 
 class RaftlogError(Exception):
-    """Something that a person must know. hint: what to do about it, or None."""
+    """An error to report to the user. ``hint`` suggests a remedy, or is None."""
 
     exit_code = 70
 
@@ -26,41 +26,44 @@ class RaftlogError(Exception):
 
 
 class ConfigError(RaftlogError):
-    """What a person wrote is wrong; the message names file and key."""
+    """The configuration or the command line is invalid. For a config file, the message names the file and the key."""
 
     exit_code = 64
 
 
 class CorruptError(RaftlogError):
-    """What is on disk is not what was written. Nothing is repaired by guessing: that could lose acked messages."""
+    """The data on disk is corrupt. It is never repaired by guessing, which could lose acknowledged messages."""
 
     exit_code = 65
 
 
 class VersionError(RaftlogError):
-    """The log holds what only a newer program understands. The node stops: skipping it would make it differ."""
+    """The data requires a newer raftlog. The node stops, because skipping the data would make it diverge."""
 
     exit_code = 78
 
 
 class OutOfMemory(RaftlogError):
-    """The node stops: what it did half must not be served, and its log can rebuild it."""
+    """The node ran out of memory.
+
+    It stops, because half-updated state must not be served and the log can rebuild it.
+    """
 
     exit_code = 71
 
 
 class StorageError(RaftlogError):
-    """The disk refuses. The node stops: after a failed write or sync nobody knows what is stored."""
+    """A disk operation failed. The node stops, because after a failed write or sync it is unknown what is stored."""
 
     exit_code = 74
 
 
 class ProtocolError(RaftlogError):
-    """The other side of a connection sent what it must not; the connection is closed."""
+    """A peer or a client violated the protocol. Its connection is closed."""
 
 
 def newer_format(what: str, found: object, newest: int) -> VersionError:
-    """Return the refusal of a file that a newer raftlog wrote."""
+    """Return the error for a file whose format is newer than this raftlog supports."""
     return VersionError(
         f"{what} has format version {found!r}, but this raftlog supports only versions up to {newest}",
         hint="upgrade raftlog on this node and restart it; its data is intact",
@@ -68,7 +71,7 @@ def newer_format(what: str, found: object, newest: int) -> VersionError:
 
 
 def failure_of(error: BaseException) -> RaftlogError:
-    """Return what a node that must stop says of an error. One that nobody expected is logged with its traceback."""
+    """Convert an exception that stops the node to a RaftlogError. An unexpected one is logged with its traceback."""
     if isinstance(error, RaftlogError):
         return error
     if isinstance(error, MemoryError):

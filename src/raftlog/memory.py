@@ -1,8 +1,10 @@
-"""Giving memory back, by the clock: cycles to Python's allocator, and what is free to the kernel.
+"""Reclaims memory on a timer: it collects reference cycles, and returns free heap memory to the kernel.
 
-What a node makes itself is freed by reference counting, and counting its entries would only make the collector walk
-them again and again. But TLS streams, logins, boto3 and exceptions leave cycles: few objects, with large buffers.
-And glibc keeps what is free below the top of its heaps, so a node would stay as large as its worst moment.
+The node's own objects are freed by reference counting, so collections triggered by allocation counts would
+only traverse its log entries again and again. TLS streams, logins, boto3 and exceptions do leave cycles,
+which have few objects but large buffers. In addition, glibc keeps free memory that is below the top of its
+heaps, so without trimming a node would stay at its peak size.
+
 Source: docs.python.org, "gc"; devguide.python.org, "Garbage collector design"; mallopt(3), malloc_trim(3).
 """
 
@@ -16,20 +18,26 @@ from typing import Final
 
 EVERY_S: Final = 10.0
 STALL_S_MAX: Final = 0.03
-"""Of processor time. A collection holds up heartbeats, so what survives a longer one is not walked again."""
+"""The limit on the CPU time of a collection, which delays heartbeats.
+
+The objects that survive a longer collection are frozen, so that they are not traversed again.
+"""
 _M_ARENA_MAX: Final = -8
 _LIBC: Final = ctypes.CDLL(None)
 _IS_GLIBC: Final = hasattr(_LIBC, "gnu_get_libc_version")
 
 
 def use_one_heap() -> None:
-    """Have all threads share a heap, since the top of a thread's own is never trimmed. Call it before they start."""
+    """Make all threads share one malloc arena, because the top of a per-thread arena is never trimmed.
+
+    Call this before any threads are started.
+    """
     if _IS_GLIBC:
         _LIBC.mallopt(_M_ARENA_MAX, 1)
 
 
 def reclaim_from_now_on() -> None:
-    """Exempt all that is alive now, and reclaim the rest every EVERY_S in the running event loop."""
+    """Freeze all live objects, and reclaim memory every EVERY_S seconds in the running event loop."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(200_000, 20, 100)

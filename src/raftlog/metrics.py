@@ -1,6 +1,6 @@
-"""Counters, gauges and histograms, as Prometheus reads them; every series carries node_id.
+"""Counters, gauges and histograms in the Prometheus text format. Every series has a node_id label.
 
-Written by hand: the hot path only adds to integers, and text is made when it is asked for.
+No client library is used. The hot path only increments numbers, and the text is rendered on request.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ BUCKETS_S: Final = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 
 
 
 class Histogram:
-    """Durations in seconds, counted in BUCKETS_S and one bucket for what is longer."""
+    """A histogram of durations in seconds, with the bounds in BUCKETS_S and one overflow bucket."""
 
     __slots__ = ("counts", "sum")
 
@@ -22,20 +22,19 @@ class Histogram:
         self.sum = 0.0
 
     def observe(self, seconds: float) -> None:
-        """Count one observation."""
         self.counts[bisect_left(BUCKETS_S, seconds)] += 1
         self.sum += seconds
 
 
 class MetricsPage:
-    """A /metrics page under construction. labels: put on every series."""
+    """Builds a /metrics page. ``labels`` are added to every series."""
 
     def __init__(self, **labels: object) -> None:
         self._labels = labels
         self._families: dict[str, list[str]] = {}
 
     def labelled(self, **labels: object) -> MetricsPage:
-        """Return a view of this page that puts further labels on its series."""
+        """Return a view of this page that adds more labels to the series written through it."""
         view = MetricsPage(**self._labels, **labels)
         view._families = self._families
         return view
@@ -45,11 +44,10 @@ class MetricsPage:
         self._series(name, text, "counter", [({}, value)])
 
     def gauge(self, name: str, text: str, value: float) -> None:
-        """Add a gauge."""
         self._series(name, text, "gauge", [({}, value)])
 
     def gauges(self, name: str, text: str, values: Iterable[tuple[dict[str, object], float]]) -> None:
-        """Add a gauge with labels of its own."""
+        """Add a gauge with one series for each pair of labels and value."""
         self._series(name, text, "gauge", values)
 
     def histogram(self, name: str, text: str, histogram: Histogram) -> None:

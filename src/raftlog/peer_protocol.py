@@ -1,10 +1,14 @@
-"""How peers talk: frames over TCP, and the core's messages inside them.
+"""The wire protocol between peers: length-prefixed frames over TCP, which carry the core's messages.
 
-frame     length │ frame kind │ body        length counts what follows it, at most FRAME_MAX
-HELLO     cluster, node, store id, addresses: the first frame of a connection, both ways
-MESSAGE   one message of shard 0's core                       SHARD_MESSAGE  a shard's number, then its message
-PULL      a piece of a file of a snapshot is asked for        PIECE    that piece
-REFUSED   why this connection is about to be closed           FAILED   a snapshot could not be installed
+A frame is ``length │ frame kind │ body``. The length counts the bytes after it, and is at most FRAME_MAX.
+
+    HELLO           the sender's cluster, node id, store id and version; the first frame in each direction
+    MESSAGE         one Raft message of shard 0
+    SHARD_MESSAGE   a shard number, followed by one Raft message of that shard
+    PULL            a request for a chunk of a snapshot's file
+    PIECE           the requested chunk
+    REFUSED         the reason why the connection is about to be closed
+    FAILED          a report that a snapshot could not be fetched
 """
 
 from __future__ import annotations
@@ -42,7 +46,7 @@ _FRAME_KINDS: Final = {int(kind): kind for kind in FrameKind}
 
 
 def frame(kind: FrameKind, body: bytes) -> bytes:
-    """Return a frame. Raises ProtocolError when it would be too long for the other side."""
+    """Encode a frame. Raises ProtocolError if it would exceed FRAME_MAX."""
     return _frame_head(kind, len(body)) + body
 
 
@@ -53,14 +57,14 @@ def _frame_head(kind: FrameKind, body_bytes: int) -> bytes:
 
 
 class FrameReader:
-    """Cuts a byte stream into frames. A length over the limit is refused before a byte of it is stored."""
+    """Splits a byte stream into frames. An oversized frame is rejected as soon as its length has been read."""
 
     def __init__(self, frame_max: int = FRAME_MAX) -> None:
         self._buffer = bytearray()
         self._frame_max = frame_max
 
     def feed(self, data: bytes) -> list[tuple[FrameKind, bytes]]:
-        """Take bytes; return the frames that are now whole. Raises ProtocolError."""
+        """Add received bytes, and return the frames that are now complete. Raises ProtocolError."""
         buffer = self._buffer
         buffer += data
         frames: list[tuple[FrameKind, bytes]] = []
@@ -105,7 +109,10 @@ def _pieces(m: Message) -> list[bytes]:
 
 
 def frame_of(shard: int, message: Message) -> list[bytes]:
-    """Return the frame that carries a shard's message, in pieces: all followers' frames share the entries' records."""
+    """Return the frame for a shard's message as a list of buffers.
+
+    The frames for all followers share the entries' encoded records.
+    """
     pieces = _pieces(message)
     size = sum(map(len, pieces))
     if shard:
@@ -114,14 +121,14 @@ def frame_of(shard: int, message: Message) -> list[bytes]:
 
 
 def message_in(kind: FrameKind, body: bytes) -> tuple[int, Message]:
-    """Return the shard and the message in a frame that frame_of() made. Raises ProtocolError."""
+    """Return the shard and the message in a frame that ``frame_of()`` encoded. Raises ProtocolError."""
     if kind == FrameKind.MESSAGE:
         return 0, decode_message(body)
     return int.from_bytes(body[:2]), decode_message(body[2:])
 
 
 def decode_message(body: bytes) -> Message:
-    """Return the message in a frame's body. Raises ProtocolError when it makes no sense."""
+    """Decode the body of a MESSAGE frame. Raises ProtocolError if it is malformed."""
     if len(body) < _MESSAGE.size:
         raise ProtocolError("a message is truncated")
     number, to, sender, term, log_term, index, commit, hint, reject, context, count, snapshot = (
@@ -144,7 +151,7 @@ def decode_message(body: bytes) -> Message:
 
 
 def encode_point(point: SnapshotPoint) -> bytes:
-    """Return a snapshot's point as JSON: small, rare, and readable in a dump."""
+    """Encode a snapshot's position as JSON, which suits a small and rare value and is readable in a packet dump."""
     return json.dumps(asdict(point), separators=(",", ":")).encode()
 
 
@@ -159,7 +166,7 @@ def decode_point(data: bytes) -> SnapshotPoint:
 
 
 def membership_of(raw: dict[str, object]) -> Membership:
-    """Return a Membership from its JSON form, also that of earlier versions, which knew of no stores.
+    """Decode a Membership from JSON, including the form without stores that older versions wrote.
 
     Raises KeyError, TypeError or ValueError.
     """

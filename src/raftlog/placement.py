@@ -1,4 +1,4 @@
-"""Which shard holds a partition, and which node should lead a shard. Pure rules that all nodes compute alike."""
+"""Deterministic rules for which shard holds a partition, and which node should lead a shard."""
 
 from __future__ import annotations
 
@@ -7,22 +7,26 @@ from typing import Final
 from zlib import crc32
 
 CONTROLLER: Final = 0
-"""The shard that also decides on topics, consumer groups, registers and members."""
+"""The shard that also holds the topic catalog, consumer groups, registers and the membership."""
 
 
 def shard_of(topic: bytes, partition: int, shards: int) -> int:
-    """Return a partition's shard: a topic's partitions go round the shards, from one that its name decides.
+    """Return a partition's shard. A topic's partitions are assigned round-robin, starting at a hash of its name.
 
-    Data folders depend on this rule, so it can never change.
+    Existing data directories depend on this rule, so it must never change.
     """
     return (crc32(topic) + partition) % shards
 
 
 def preference(shard: int, voters: Iterable[int], controller: int) -> list[int]:
-    """Return the voters in the order in which they should lead a shard. controller: the voter that leads shard 0.
+    """Return the voters in their order of preference as the leader of a shard.
 
-    First choices go round the voters, beginning with the controller, wherever that was elected. Shards with the same
-    first choice differ in their second, so that a dead node's shards are spread too.
+    First choices are assigned to the voters round-robin, starting with the controller, whichever node that
+    is. Shards with the same first choice have different second choices, so that a failed node's shards are
+    spread out too.
+
+    Args:
+        controller: The voter that leads shard 0.
     """
     order = sorted(voters)
     place = order.index(controller)

@@ -1,10 +1,10 @@
-"""Records: the checked unit in which entries are written to disk and sent to peers.
+"""The checksummed record format in which entries are written to disk and sent to peers.
 
     crc32 of what follows │ body length │ kind │ body
     4 bytes               │ 4 bytes     │ 1    │ length bytes
 
-An entry is encoded once, by its leader; the same bytes go to the leader's disk, over the wire and to each
-follower's disk, so that its checksum guards it all the way.
+The leader encodes each entry once. The same bytes go to its disk, over the network and to each follower's
+disk, so the checksum protects the entry end to end.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ _ENTRY: Final = struct.Struct(">QQB")
 _ENTRY_RECORD: Final = struct.Struct(">IBQQB")
 _WHOLE_ENTRY: Final = struct.Struct(">IIBQQB")
 BODY_MAX: Final = 128 << 20
-"""No record is longer: a length beyond it is damage, not data."""
+"""The maximum size of a record's body. A larger length indicates corruption."""
 
 
 class RecordKind(IntEnum):
-    """What a record holds. 0 never occurs, so that zeros are no record."""
+    """The type of a record. 0 is not used, so that zeroed space is never mistaken for a record."""
 
     HEADER = 1
     BATCH = 2
@@ -38,13 +38,12 @@ class RecordKind(IntEnum):
 
 
 def encode(kind: RecordKind, body: bytes) -> bytes:
-    """Return a record."""
     checked = _TAIL_OF_HEAD.pack(len(body), kind) + body
     return crc32(checked).to_bytes(4, "big") + checked
 
 
 def encode_entry(entry: Entry) -> bytes:
-    """Return an entry's record, from its cache when it has been encoded before."""
+    """Return an entry's record, which is encoded once and then cached in the entry."""
     if not entry.record:
         body_length = _ENTRY.size + len(entry.data)
         head = _ENTRY_RECORD.pack(body_length, RecordKind.ENTRY, entry.term, entry.index, entry.kind)
@@ -53,7 +52,7 @@ def encode_entry(entry: Entry) -> bytes:
 
 
 def read(buffer: bytes, at: int) -> tuple[RecordKind, int, int] | None:
-    """Return the kind, start of body and end of the record at `at`; None when there is no whole, sound one."""
+    """Return the kind, body start and end of the record at ``at``, or None if it is incomplete or corrupt."""
     start = at + HEAD.size
     if start > len(buffer):
         return None
@@ -70,7 +69,7 @@ _KINDS: Final = tuple(EntryKind)
 
 
 def decode_entry(buffer: bytes, at: int, body: int, end: int) -> Entry:
-    """Return the entry whose sound record lies at [at, end) with its body at body. Raises ProtocolError."""
+    """Decode the verified entry record in [at, end), whose body starts at ``body``. Raises ProtocolError."""
     if end - body < _ENTRY.size:
         raise ProtocolError("a log entry is too short")
     term, index, kind = _ENTRY.unpack_from(buffer, body)
@@ -80,9 +79,9 @@ def decode_entry(buffer: bytes, at: int, body: int, end: int) -> Entry:
 
 
 def decode_entries(buffer: bytes, at: int, count: int) -> tuple[list[Entry], int]:
-    """Return count entries that lie one behind the other, and where they end. Raises ProtocolError.
+    """Decode ``count`` consecutive entries, and return them with their end position. Raises ProtocolError.
 
-    This is read() and decode_entry() in one step, since a follower does it for every message.
+    This combines ``read()`` and ``decode_entry()`` for speed, because a follower runs it for every append.
     """
     entries: list[Entry] = []
     is_entry, data_at, view = int(RecordKind.ENTRY), _WHOLE_ENTRY.size, memoryview(buffer)

@@ -1,6 +1,7 @@
-"""A cluster driven by text: the commands of a scenario, and what came of each, as text that can be compared.
+"""Runs a scenario's text commands on an in-memory cluster, and renders the results as text for comparison.
 
-Nothing here has a clock or a thread: `stabilize` runs nodes and delivers messages in order until nothing is left.
+There are no clocks or threads. The `stabilize` command runs the nodes and delivers messages in order until no
+work is left.
 """
 
 from __future__ import annotations
@@ -61,9 +62,14 @@ _TRANSITIONS = {
 
 @dataclass(frozen=True, slots=True)
 class ScenarioCommand:
-    """One command of a scenario. line: 1-based, where it stands. options: key=value pairs; arguments: the rest.
+    """One command of a scenario.
 
-    body: the lines below the command. expected: what must come of it.
+    Attributes:
+        line: Its line number, starting at 1.
+        arguments: The positional arguments.
+        options: The key=value arguments.
+        body: The lines between the command and `----`.
+        expected: The expected output.
     """
 
     line: int
@@ -75,12 +81,11 @@ class ScenarioCommand:
 
 
 class _Storage(MemoryStorage):
-    """A log whose snapshot is always what its node has applied."""
+    """An in-memory log whose snapshot is always at its node's applied index."""
 
     applied = SnapshotPoint()
 
     def snapshot(self) -> SnapshotPoint | None:
-        """Return the applied state."""
         return self.applied
 
 
@@ -95,7 +100,7 @@ class ScenarioCluster:
         self._election_ticks = 3
 
     def run(self, command: ScenarioCommand) -> str:
-        """Run a command; return its outcome, `ok` when it says nothing. Raises ValueError for an unknown one."""
+        """Run a command and return its output, or `ok` if there is none. Raises ValueError for an unknown command."""
         action = getattr(self, f"_do_{command.name.replace('-', '_')}", None)
         if action is None:
             raise ValueError(f"unknown command {command.name}")
@@ -209,7 +214,7 @@ class ScenarioCluster:
     # --- doing --------------------------------------------------------------------------------------------
 
     def process_ready(self, number: int) -> list[str]:
-        """Do what a node's Ready says; return it as text."""
+        """Process a node's Ready, and return its description."""
         node, storage = self.nodes[number], self.storage[number]
         ready = node.ready()
         lines = describe_ready(ready)

@@ -1,8 +1,9 @@
-"""Sharing the event loop: clients have it until the node's next tick is due, and then take turns.
+"""Shares the event loop fairly between client work and the node's ticks.
 
-Heartbeats leave on ticks, and a leader whose heartbeats are late is deposed. So whatever a client causes asks here
-between its steps. It goes on at once as long as no tick is overdue, which costs one look at the clock. Otherwise it
-queues, and the queue is worked off in slices with timers and peers in between.
+Heartbeats are sent on ticks, and a leader whose heartbeats are late is deposed. All work done for clients
+therefore checks here between its steps. While no tick is overdue, the work continues at once, at the cost of
+reading the clock. Otherwise it is queued, and the queue is processed in time slices, with timers and peer
+traffic running in between.
 """
 
 from __future__ import annotations
@@ -14,13 +15,18 @@ from time import monotonic
 from typing import Final, TypeVar
 
 SLICE_S: Final = 0.01
-"""So long one kind of work keeps the event loop while others wait."""
+"""How long one kind of work may hold the event loop while other work waits."""
 
 T = TypeVar("T")
 
 
 class Turns:
-    """Whose turn it is. until: the monotonic time at which clients must give way; each tick sets it to the next."""
+    """Schedules client work in time slices.
+
+    Attributes:
+        until: The monotonic time at which client work must yield. Each tick sets it to the time of the next
+            tick.
+    """
 
     def __init__(self) -> None:
         self.until = 0.0
@@ -28,32 +34,32 @@ class Turns:
         self._is_serving = False
 
     def is_over(self) -> bool:
-        """Whether clients must give way now."""
+        """Return whether client work must yield now."""
         return monotonic() > self.until
 
     def later(self, step: Callable[[], None] | asyncio.Future[None]) -> None:
-        """Call a step, or complete a future, when it is its turn; one that waits already keeps its place."""
+        """Queue a step to be called, or a future to be completed. One that is already queued keeps its position."""
         self._queue[step] = None
         if not self._is_serving:
             self._is_serving = True
             asyncio.get_running_loop().call_soon(self._serve)
 
     def run(self, step: Callable[[], None]) -> None:
-        """Call a step now, or later if clients must give way."""
+        """Call a step now, or queue it if client work must yield."""
         if self.is_over():
             self.later(step)
         else:
             step()
 
     async def wait(self) -> None:
-        """Return at once, or at the caller's next turn if clients must give way."""
+        """Return at once, unless client work must yield. In that case, wait for a new time slice."""
         if self.is_over():
             self.later(turn := asyncio.get_running_loop().create_future())
             await turn
             self.until = monotonic() + SLICE_S
 
     async def each(self, items: Iterable[T]) -> AsyncIterator[T]:
-        """Yield items, giving way between them."""
+        """Iterate over items, and give up the event loop between them when the time slice is over."""
         for item in items:
             await self.wait()
             yield item
@@ -67,7 +73,7 @@ class Turns:
                     step()
                 elif not step.done():
                     step.set_result(None)
-                    break  # the next slice is that task's
+                    break  # The next slice belongs to the task that awaits this future.
                 if self.is_over():
                     break
         finally:
