@@ -211,7 +211,7 @@ class ScenarioCluster:
                     lines += [f"> {node} receiving messages", *_indented(self._deliver(node))]
         return lines
 
-    # --- doing --------------------------------------------------------------------------------------------
+    # --- running nodes ------------------------------------------------------------------------------------
 
     def process_ready(self, number: int) -> list[str]:
         """Process a node's Ready, and return its description."""

@@ -102,7 +102,7 @@ class Raft:
         self.adopt(*self._restored(membership))
         self.become_follower(self.term, NOBODY)
 
-    # --- what is read of it -------------------------------------------------------------------------------
+    # --- state, read only ---------------------------------------------------------------------------------
 
     @property
     def soft_state(self) -> SoftState:

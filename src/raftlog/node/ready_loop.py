@@ -143,7 +143,7 @@ class ReadyLoop:
         self._busy = self._kicked = self._paused = self.stopped = False
         self._held: list[Callable[[], None]] = []
 
-    # --- asking -------------------------------------------------------------------------------------------
+    # --- requests -----------------------------------------------------------------------------------------
 
     def propose(self, data: bytes, answer: Answer, kind: EntryKind = EntryKind.NORMAL) -> None:
         """Propose a command.
@@ -269,7 +269,7 @@ class ReadyLoop:
         if error is not None and not self.stopped:
             self._stop(error)
 
-    # --- driving ------------------------------------------------------------------------------------------
+    # --- processing Ready ---------------------------------------------------------------------------------
 
     def drive(self) -> None:
         """Process the core's pending work.
@@ -432,8 +432,8 @@ class ReadyLoop:
     def _change_membership(self, entry: Entry) -> Outcome:
         try:
             change = ConfigChange.decode(entry.data)
-        # The leader that proposed it could decode it, so this node must be too old.
         except ValueError as error:
+            # The leader that proposed it could decode it, so this node must be too old.
             raise too_old(f"entry {entry.index} ({error})", NEWEST + 1) from error
         try:
             self.core.apply_change(change)
@@ -459,7 +459,7 @@ class ReadyLoop:
             for answer in answers:
                 answer(UNKNOWN)
 
-    # --- ending -------------------------------------------------------------------------------------------
+    # --- stopping -----------------------------------------------------------------------------------------
 
     def _stop(self, error: Exception) -> None:
         """Stop permanently after a disk failure, a lack of memory or a violated invariant.
