@@ -1,4 +1,4 @@
-"""What the requests that change topics share: refusals, a deadline, and working on any node."""
+"""Helpers for the requests that change topics: errors, deadlines, and committing a change from any node."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 class AdminError(NamedTuple):
-    """Why a part of a request failed: the name of Kafka's error code, and a sentence for the user."""
+    """The error for one part of a request: the name of a Kafka error code, and a message for the user."""
 
     name: str
     message: str | None
@@ -42,7 +42,7 @@ _OUTCOMES: Final = {
 
 
 def election_wait_s(broker: KafkaBroker) -> float:
-    """Return how long a request waits for a leader: several elections, but less than clients wait for an answer."""
+    """Return how long a request waits for a leader, which covers several elections but is below client timeouts."""
     config = broker.node.config
     return min(max(5.0, 10 * config.tick("election_ticks") * config.tick("tick_ms") / 1000), 20.0)
 
@@ -53,16 +53,17 @@ def repeated(items: Iterable[T]) -> set[T]:
 
 
 def topic_forbidden(operation: Operation, name: str) -> AdminError | None:
-    """Return the error if the caller may not do something to a topic."""
+    """Return an authorization error if the caller may not perform the operation on the topic."""
     denied = topic_denied(operation, name)
     return AdminError(denied, f"this user has no {operation} permission for the topic") if denied else None
 
 
 class AdminRequest:
-    """One request's dealings with the leader.
+    """Reads and changes the topic catalog for one admin request, within that request's deadline.
 
     Args:
-        timeout: The request's own. Clients send 0 or less when their user has named none, and then expect success.
+        timeout: The request's timeout. Clients send 0 or less if the user has set none, and still expect the
+            request to succeed, so a default applies.
     """
 
     def __init__(self, broker: KafkaBroker, timeout: timedelta = timedelta(0)) -> None:
@@ -78,7 +79,10 @@ class AdminRequest:
         return max(0.0, self._deadline - time.monotonic())
 
     async def catch_up(self) -> AdminError | None:
-        """Wait until this node knows all earlier changes to topics, or return why it cannot. Waits only once."""
+        """Wait until this node has applied all earlier topic changes. Return an error if that fails.
+
+        Only the first call waits. Later calls return the same result.
+        """
         if self._caught_up is None:
             catalog = self.broker.node.catalog
             if not await catalog.catch_up(min(self.left_s, election_wait_s(self.broker))):
@@ -88,7 +92,7 @@ class AdminRequest:
         return self._caught_up if self._caught_up.name else None
 
     async def commit(self, command: bytes) -> AdminError:
-        """Make a change to a topic."""
+        """Commit a topic command, and return its error or NO_ERROR."""
         if not self.left_s:
             return TIMED_OUT
         error = (await self.broker.node.catalog.change(command, self.left_s)).error
@@ -98,11 +102,12 @@ class AdminRequest:
         return _OUTCOMES.get(error) or AdminError(error if error in CODES else TIMED_OUT.name, error)
 
     async def settled(self, results: Mapping[T, AdminError]) -> Mapping[T, AdminError]:
-        """Return the final results, once every shard has the changes."""
+        """Wait until every shard has the changes, and return the results. On timeout, successes become TIMED_OUT."""
         if not self._has_changed:
             return results
         if await self.broker.node.catalog.settle(self.left_s):
             return {key: error if error.name else TIMED_OUT for key, error in results.items()}
-        # A read sends heartbeats, so followers learn of the commit before the client asks them for metadata.
+        # A linearizable read triggers heartbeats, so followers learn of the commit before the client asks
+        # them for metadata.
         await self.broker.read(min(self.left_s, _ANNOUNCE_S))
         return results

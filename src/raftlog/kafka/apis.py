@@ -1,7 +1,7 @@
-"""Which requests are served, and in which versions.
+"""The Kafka APIs that raftlog supports, and their versions.
 
-Versions with tagged fields only where they say more: clients take any.
-Which clients are satisfied: docs/systems/raftlog.md.
+Flexible versions (those with tagged fields) are supported only where they add something, because clients
+negotiate any version. docs/systems/raftlog.md lists the clients that are known to work.
 """
 
 from __future__ import annotations
@@ -28,11 +28,16 @@ from raftlog.kafka.schemas import NO_THROTTLE, make, schema
 from raftlog.kafka.sliced_codec import SlicedReader, packed_in_turns
 
 _SOFTWARE: Final = re.compile(r"[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?")
-"""A client's software name or version (KIP-511)."""
+"""The pattern that a client's software name and version must match (KIP-511)."""
 
 
 class Api(NamedTuple):
-    """One kind of request. versions: the lowest and highest advertised."""
+    """One Kafka API.
+
+    Attributes:
+        versions: The lowest and the highest advertised version.
+        handle: The request handler. It is None for Produce and Fetch, which server.py handles itself.
+    """
 
     name: str
     versions: tuple[int, int]
@@ -40,24 +45,27 @@ class Api(NamedTuple):
 
 
 async def answer(broker: KafkaBroker, api: Api, version: int, data: bytes, at: int) -> bytes:
-    """Read a request, handle it, return the response but for its correlation id. Raises ProtocolError.
+    """Decode and handle a request, and return the response without its correlation id. Raises ProtocolError.
 
-    at: where the client's id ends in data.
+    Args:
+        at: The position in ``data`` at which the client id ends.
     """
     kind, types, tagged = schema(api.name, version)
     turns = broker.node.turns
     if api.name == "metadata" and tagged and data[at + 1 : -4] == bytes(4):
-        # librdkafka writes "all topics" as four zeros instead of one, and Kafka puts up with it.
+        # librdkafka encodes "all topics" as four zero bytes instead of one, and Kafka tolerates that.
         # https://github.com/confluentinc/librdkafka/issues/5049
         at += 3
     request = await SlicedReader(data, at + tagged, turns).read(kind)
     assert api.handle is not None
-    head = b"\0" * (tagged and api.name != "api_versions")  # which must be readable before versions are known
+    # An ApiVersions response has no tagged fields in its header, because clients must read it before they
+    # know the supported versions.
+    head = b"\0" * (tagged and api.name != "api_versions")
     return head + await packed_in_turns(await api.handle(broker, request, types), turns)
 
 
 async def api_versions(_broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say which requests are understood, in which versions."""
+    """Handle ApiVersions, which lists the supported APIs and their versions."""
     software = (
         (request.client_software_name, request.client_software_version) if request.__version__ >= 3 else ()
     )
@@ -112,5 +120,8 @@ APIS: Final[dict[int, Api]] = {
     44: Api("incremental_alter_configs", (0, 0), topic_settings.incremental_alter_configs),
     47: Api("offset_delete", (0, 0), group_requests.offset_delete),
 }
-"""Every request that is understood, by its key. Produce 0 to 2 and SaslHandshake 0 are advertised because librdkafka
-takes a broker without them for an old one; they are answered with an error."""
+"""Every supported API, by its key.
+
+Produce 0 to 2 and SaslHandshake 0 are answered with an error. They are advertised only because librdkafka
+mistakes a broker without them for an old one.
+"""

@@ -1,11 +1,11 @@
-"""Back-pressure: how much a node holds for its clients, and whose next request waits until it holds less.
+"""Backpressure, which limits the memory that a node holds for its clients by delaying their requests.
 
-    unread      answers that a client does not read, once they are more than its socket takes
-    arriving    requests of which only a part is here
+    unread      bytes of responses that a client has not read and that do not fit in its socket
+    arriving    bytes of large requests that have been received only in part
 
-A request that has to wait stays in its client's socket, so that TCP slows this client down and nobody else. Whoever
-reads what it is sent is never made to wait for those who do not, but gets smaller answers while the node is full. If
-that is not enough, the connection that has left answers unread for longest is closed.
+A delayed request stays in its client's socket, so TCP slows down that client and no other. A client that
+reads its responses is never delayed by those that do not, but it gets smaller fetch responses while the node
+is over its limit. If that is not enough, the connection that has had unread responses for longest is closed.
 """
 
 from __future__ import annotations
@@ -16,43 +16,51 @@ from typing import Final, Protocol
 from raftlog.config import KafkaSettings
 
 SMALL_BYTES: Final = 64 << 10
-"""A request up to this long arrives without leave."""
+"""Requests up to this size are received without a reservation."""
 _EXCESS_BYTES_MAX: Final = 256 << 20
-"""Beyond the bound for all: a client that has nothing unread is answered, and the answer may be one large batch."""
+"""How far unread responses may exceed the overall limit before connections are closed.
+
+Some excess is normal, because a client with nothing unread is always served, and its response may be one
+large batch.
+"""
 
 
 class Client(Protocol):
-    """A connection as it is counted here. host: where it comes from. unread, arriving: bytes, as above."""
+    """A client connection, as backpressure accounts for it.
+
+    ``host`` is the client's address. ``unread`` and ``arriving`` are the byte counts from the module
+    docstring.
+    """
 
     host: str
     unread: int
     arriving: int
 
     def abort(self) -> None:
-        """Hang up, and drop what it has not read."""
+        """Close the connection, and discard its unread responses."""
 
 
 class Backpressure:
-    """What is held for all clients of a node, by whichever listener they came. settings: the bounds."""
+    """Tracks the memory held for the clients of all of a node's listeners, and applies the limits in ``settings``."""
 
     def __init__(self, settings: KafkaSettings) -> None:
         self.settings = settings
         self.connections: Counter[str] = Counter()
-        """How many there are from each host."""
+        """The number of connections from each host."""
         self.unread = self.arriving = 0
         self.held = 0
-        """Connections that are not read from at present."""
+        """The number of connections whose reading is paused."""
         self._unread_by_host: Counter[str] = Counter()
         self._lagging: dict[Client, None] = {}
-        """The clients with unread answers, by how long they have had some."""
+        """The clients with unread responses, starting with the one that has had them for longest."""
 
     @property
     def is_full(self) -> bool:
-        """Whether more is unread in all than may be."""
+        """Whether the total of unread responses exceeds its limit."""
         return self.unread > self.settings.unread_bytes_max
 
     def connected(self, client: Client) -> bool:
-        """Count a connection; return whether it may stay."""
+        """Count a new connection, and return whether it is within the connection limits."""
         self.connections[client.host] += 1
         bound = self.settings.connections_per_client_max
         return self.connections.total() <= self.settings.connections_max and (
@@ -60,7 +68,7 @@ class Backpressure:
         )
 
     def disconnected(self, client: Client) -> None:
-        """Forget a connection and all that was held for it."""
+        """Remove a closed connection and its bytes from the counts."""
         self.note_unread(client, 0)
         self.arrived(client)
         self.connections[client.host] -= 1
@@ -68,7 +76,7 @@ class Backpressure:
             del self.connections[client.host]
 
     def note_unread(self, client: Client, size: int) -> None:
-        """Note how many bytes of answers wait for a client now."""
+        """Record a client's current number of unread bytes. If the total is far too high, close the slowest clients."""
         change = size - client.unread
         if change:
             client.unread = size
@@ -85,7 +93,7 @@ class Backpressure:
                 slowest.abort()
 
     def admits(self, client: Client) -> bool:
-        """Whether a client's next request may be taken."""
+        """Return whether a client's next request may be processed."""
         bounds = self.settings
         return not client.unread or (
             client.unread <= bounds.unread_bytes_per_connection_max
@@ -94,8 +102,10 @@ class Backpressure:
         )
 
     def lets_arrive(self, client: Client, size: int) -> bool:
-        """Whether a request of so many bytes may be received now. One that may is received whole: no two can block
-        each other half-way."""
+        """Return whether a request of this size may be received now, and if so reserve its size.
+
+        The full size is reserved at once, so two partly received requests cannot block each other.
+        """
         if size <= SMALL_BYTES or client.arriving:
             return True
         if self.arriving and self.arriving + size > self.settings.arriving_bytes_max:
@@ -105,6 +115,6 @@ class Backpressure:
         return True
 
     def arrived(self, client: Client) -> None:
-        """Note that a client's request is here, or never will be."""
+        """Release a client's reservation, because its request is complete or its connection is closed."""
         self.arriving -= client.arriving
         client.arriving = 0

@@ -1,4 +1,4 @@
-"""What Kafka's requests mean here: a Produce is a proposal, a Fetch reads what is applied, an offset is its place."""
+"""Presents a node as a Kafka broker. A Produce becomes a Raft proposal, and a Fetch reads applied records."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from raftlog.store.commands import Outcome
 
 
 class KafkaBroker:
-    """A node as Kafka clients see it that connect to one of its two listeners: see ``published``."""
+    """A node as seen by the Kafka clients of one listener. ``published()`` gives the view for the second listener."""
 
     def __init__(self, node: Node) -> None:
         self.node = node
@@ -35,22 +35,22 @@ class KafkaBroker:
         self.traffic = self.produces.traffic
         self.fetches = FetchService(node, self.backpressure)
         self.time_searches = asyncio.Semaphore(2)
-        """Each may hold a batch that unpacks to 64 MiB."""
+        """Limits concurrent searches by timestamp, each of which can hold a batch that decompresses to 64 MiB."""
         self._listener = "kafka"
         self._ready_loop = node.controller.ready_loop
         self._core = node.controller.core
 
     def published(self) -> KafkaBroker:
-        """Return the same node as its second listener shows it: every member at its published address."""
+        """Return a view of this broker for the second listener, which advertises the members' published addresses."""
         other = copy.copy(self)
         other.listen, other._listener = self.settings.published_listen, "published"
         return other
 
-    # --- who leads ----------------------------------------------------------------------------------------
+    # --- leader and members -------------------------------------------------------------------------------
 
     @property
     def leader(self) -> int:
-        """Who leads shard 0, and so is Kafka's controller and every group's coordinator; 0 when none is known."""
+        """The leader of shard 0, which is Kafka's controller and every group's coordinator, or 0 if it is unknown."""
         return self._core.leader
 
     @property
@@ -60,7 +60,7 @@ class KafkaBroker:
 
     @property
     def has_joined(self) -> bool:
-        """Whether this node has applied the change that made it a member, and so all topics that are older."""
+        """Whether this node has applied the change that made it a member, and therefore knows all older topics."""
         return self._core.id in self._core.membership.nodes
 
     def racks(self) -> dict[int, str | None]:
@@ -69,17 +69,21 @@ class KafkaBroker:
         return {node: hello.get("rack") or None for node, hello in hellos.items()}
 
     def brokers(self) -> dict[int, str]:
-        """Return each member's Kafka address for clients of this listener; its own where it has no other."""
+        """Return each member's address for this listener.
+
+        A member without a published address uses its Kafka address.
+        """
         return {
             node: address.get(self._listener) or address["kafka"]
             for node, address in self.node.members.addresses().items()
         }
 
     def offline(self) -> tuple[int, ...]:
-        """Return the members with which this node has no connection either way; never one it takes for a leader.
+        """Return the members that have no connection to or from this node. A known leader is never included.
 
-        A node that has not joined knows nothing of the others, and names itself: clients should ask them. So does a
-        node that is shutting down: it closes its links, and must not leave a client with no broker but itself.
+        A node that has not joined the cluster knows nothing about the others, so it returns only itself,
+        which sends clients to the other nodes. A node that is shutting down does the same. It closes its
+        links, and must not leave a client with itself as the only broker.
         """
         is_leaving = self.node.stopped.is_set() and not any(shard.core.leads for shard in self.node.shards)
         if is_leaving or not self.has_joined:
@@ -92,7 +96,7 @@ class KafkaBroker:
     # --- shard 0 ------------------------------------------------------------------------------------------
 
     def forward(self, command: bytes) -> None:
-        """Propose a command here or at the leader, and do not wait."""
+        """Propose a command locally or through the leader, without waiting for the result."""
         self._ready_loop.forward(command)
 
     async def propose(self, command: bytes, timeout_s: float) -> Outcome:

@@ -1,4 +1,4 @@
-"""Who sent the request that the present task answers, and what they may do."""
+"""The client whose request the current task is handling, and checks of its permissions."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from raftlog.store.transactions import Origin
 
 
 class Caller(NamedTuple):
-    """Who sends a request: what it calls itself, where it is, who it has logged in as, and by which connection."""
+    """The sender of a request: its client id, its host, its authenticated user and its connection."""
 
     id: str
     host: str
@@ -22,16 +22,19 @@ CALLER: ContextVar[Caller] = ContextVar("caller")
 
 
 def topic_denied(operation: Operation, name: str) -> str:
-    """Return the error for an operation on a topic, "" when it is allowed. Check this before whether it exists."""
+    """Return the authorization error for an operation on a topic, or "" if it is allowed.
+
+    Check this before checking whether the topic exists.
+    """
     return "" if CALLER.get().user.topics.allows(operation, name.encode()) else "TOPIC_AUTHORIZATION_FAILED"
 
 
 def transactional_id_denied(operation: Operation, name: str) -> str:
-    """Return the error for an operation on a transactional id, "" when it is allowed."""
+    """Return the authorization error for an operation on a transactional id, or "" if it is allowed."""
     allowed = CALLER.get().user.transactional_ids.allows(operation, name.encode())
     return "" if allowed else "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
 
 
 def group_denied(operation: Operation, name: str) -> str:
-    """Return the error for an operation on a consumer group, "" when it is allowed."""
+    """Return the authorization error for an operation on a consumer group, or "" if it is allowed."""
     return "" if CALLER.get().user.groups.allows(operation, name.encode()) else "GROUP_AUTHORIZATION_FAILED"

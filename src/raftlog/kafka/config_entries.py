@@ -16,7 +16,7 @@ _LONG_MAX: Final = str((1 << 63) - 1)
 
 
 class ConfigSource(IntEnum):
-    """Where a value comes from, in Kafka's numbers."""
+    """The source of a value, with Kafka's numeric codes."""
 
     TOPIC = 1
     CONFIG_FILE = 4
@@ -24,7 +24,7 @@ class ConfigSource(IntEnum):
 
 
 class ConfigType(IntEnum):
-    """The type of a value, in Kafka's numbers."""
+    """The type of a value, with Kafka's numeric codes."""
 
     BOOLEAN = 1
     STRING = 2
@@ -43,7 +43,7 @@ class ConfigValue(NamedTuple):
 
 
 class ConfigEntry(NamedTuple):
-    """A setting. values: from each source that has one; the first is in effect."""
+    """A setting. ``values`` has one element for each source that sets it, and the first one is in effect."""
 
     type: ConfigType
     documentation: str
@@ -84,7 +84,7 @@ _CHOSEN: Final = {
         "The size at which a partition starts a new file.",
     ),
 }
-"""For each of SETTINGS: the broker's name for its default, its type and its documentation."""
+"""For each of SETTINGS, the name of the broker setting that gives its default, its type and its documentation."""
 _CONSTANT: Final = {
     "compression.type": (
         "compression.type",
@@ -129,16 +129,16 @@ _CONSTANT: Final = {
         "Only a node with all committed records can become the leader.",
     ),
 }
-"""Settings that describe what raftlog always does: the broker's name, type, value and documentation."""
+"""Topic settings whose value is fixed in raftlog, each with its broker-level name, type, value and documentation."""
 
 
 def stored_key(name: str) -> str:
-    """Return the key of a setting in Topic.settings. Of a fixed setting, only the fact that it was named is stored."""
+    """Return a setting's key in Topic.settings. For a fixed setting, that records only that it was set explicitly."""
     return name if name in SETTINGS or name == MIN_INSYNC else f"named:{name}"
 
 
 def shown(name: str, value: int) -> str:
-    """Return a stored value as Kafka writes it."""
+    """Format a stored value as Kafka does."""
     if name == CLEANUP_POLICY:
         return next(text for text, bits in POLICIES.items() if bits == value)
     return str(value)
@@ -161,7 +161,7 @@ def _from_file(name: str, table: BaseModel, key: str, documentation: str, scale:
 
 
 def topic_defaults(broker: KafkaBroker) -> dict[str, ConfigEntry]:
-    """Return the settings of a topic that has none of its own."""
+    """Return the settings of a topic that overrides none of them."""
     majority, wanted = len(broker.brokers()) // 2 + 1, broker.node.config.min_insync
     entries = {name: _entry(*row) for name, row in _CONSTANT.items()}
     for name, (synonym, kind, documentation) in _CHOSEN.items():
@@ -181,12 +181,12 @@ def topic_defaults(broker: KafkaBroker) -> dict[str, ConfigEntry]:
 
 
 def topic_entries(defaults: Mapping[str, ConfigEntry], stored: Mapping[str, int]) -> dict[str, ConfigEntry]:
-    """Return the settings of a topic."""
+    """Return a topic's settings, which are the defaults with the topic's stored overrides."""
     entries = dict(defaults)
     for name, entry in defaults.items():
         if stored_key(name) in stored:
             value = entry.value if entry.read_only else shown(name, stored[name])
-            if name == MIN_INSYNC:  # the cluster may have shrunk since
+            if name == MIN_INSYNC:  # The cluster may have shrunk since the value was set.
                 value = min(value, entry.value, key=int)
             entries[name] = entry._replace(
                 values=(ConfigValue(name, value, ConfigSource.TOPIC), *entry.values)

@@ -15,18 +15,20 @@ _GROUP, _TRANSACTION = 0, 1
 
 
 async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Name the coordinator of a group or a transactional ID, which is always the leader.
+    """Return the coordinator of a group or a transactional ID, which is always the leader of shard 0.
 
-    It waits out an election rather than name a leader that has just died: kafkajs uses the answer only once.
+    The request waits for an election to finish instead of returning a leader that has just failed, because
+    kafkajs does not ask again.
     """
     error, message = _refusal(broker, getattr(request, "key_type", _GROUP), request.key)
     if not error:
-        await broker.leadership.confirm()  # a follower that is too far behind for this still knows its leader
+        # The result is ignored, because a follower that lags too far to confirm still knows its leader.
+        await broker.leadership.confirm()
     address = broker.brokers().get(broker.leader)
     if not error and not address:
         error, message = "COORDINATOR_NOT_AVAILABLE", "there is currently no leader"
     elif not error and CALLER.get().origin in broker.transactions.retired:
-        # Otherwise the client's next request would meet the closing connection.
+        # Otherwise the client would send its next request on a connection that is being closed.
         error, message = "COORDINATOR_NOT_AVAILABLE", "this node has just become the coordinator; ask again"
     host, port = split_address(address) if address and not error else ("", -1)
     return make(
@@ -41,11 +43,12 @@ async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType)
 
 
 def _refusal(broker: KafkaBroker, key_type: int, key: str) -> tuple[str, str]:
-    """Return the error for a key, "" if there is none, and the message that goes with it."""
+    """Return the error for a key, or "" if there is none, and the message to send with an error."""
     if key_type == _GROUP:
         return group_denied("describe", key), "this user may not describe the group"
     if key_type != _TRANSACTION:
         return "INVALID_REQUEST", f"the key type must be 0 (group) or 1 (transaction), not {key_type}"
     if reason := broker.transactions.unavailable:
-        return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", reason  # no client retries it
+        # This code is used because no client retries it.
+        return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", reason
     return transactional_id_denied("describe", key), "this user may not describe the transactional ID"

@@ -15,9 +15,9 @@ FOR_COORDINATORS: Final = {
     "REQUEST_TIMED_OUT": "COORDINATOR_NOT_AVAILABLE",
     "THROTTLING_QUOTA_EXCEEDED": "COORDINATOR_NOT_AVAILABLE",
 }
-"""What clients expect to hear from the coordinator of a group or a transaction instead."""
+"""The errors that clients expect from a group or transaction coordinator in place of the general ones."""
 
 
 def code(name: str) -> ErrorCode:
-    """Return an error's code; a name that Kafka does not have is an unknown server error."""
+    """Return the code for an error name. A name that Kafka does not define maps to UNKNOWN_SERVER_ERROR."""
     return CODES.get(name, ErrorCode.unknown_server_error)

@@ -1,6 +1,6 @@
-"""Fetches: which member serves one, how fresh its state must be, and the wait for new records.
+"""Serves Fetch requests: which replica may answer, how fresh its state must be, and waiting for new records.
 
-Only committed records are ever applied, so a member that lags shows fewer of them, never wrong ones.
+Only committed records are applied, so a lagging replica may return fewer records, but never wrong ones.
 Source: Kafka KIP-392; Ongaro's thesis §6.4.
 """
 
@@ -29,22 +29,25 @@ from raftlog.turns import SLICE_S
 
 _RESPONSE_BYTES_MAX: Final = 50 << 20
 _READ_BYTES_MAX: Final = 4 << 20
-"""Of one partition, but for a batch that is larger: that may be 60,000 batches to step over."""
+"""The limit on the bytes read from one partition, unless a single batch is larger.
+
+Even this much can mean iterating over 60,000 batches.
+"""
 _CONFIRM_S: Final = 2.0
 _LAG_ENTRIES_MAX: Final = 10_000
-"""No consumer is sent to a follower that is further behind."""
+"""Consumers are not redirected to a follower that lags by more entries than this."""
 
 
 class FetchOwner(Protocol):
-    """A connection. It has one fetch at a time."""
+    """A client connection, which has at most one pending fetch."""
 
     def out_of_memory(self) -> None:
-        """Hang up, because there is no memory for the answer."""
+        """Close the connection, because there is not enough memory for the response."""
 
 
 @dataclass(slots=True, eq=False)
 class PendingFetch:
-    """A fetch that is not answered yet. owner: its connection. answer: called once."""
+    """A fetch that has not been answered yet. ``owner`` is its connection, and ``answer`` is called once."""
 
     owner: FetchOwner
     user: User
@@ -53,16 +56,16 @@ class PendingFetch:
     timer: asyncio.TimerHandle | None = None
     by_shard: dict[Shard, list[PartitionFetch]] = field(default_factory=dict)
     refused: set[Shard] = field(default_factory=set)
-    """The shards that this node does not serve, or not until it has made sure that it is up to date."""
+    """The shards that this node cannot serve, either at all or until it has confirmed that it is up to date."""
     replicas: dict[Shard, int] = field(default_factory=dict)
-    """Where the consumer should fetch instead."""
+    """The preferred read replica of each shard, or NO_REPLICA if the consumer should stay with this node."""
     awaited: set[Partition] = field(default_factory=set)
     places: dict[PartitionFetch, BatchPlace] = field(default_factory=dict)
-    """Where its answer will begin, in the partitions whose bytes were counted."""
+    """The cached position of the first batch to return, for each partition whose available bytes were counted."""
 
 
 class FetchService:
-    """Answers the fetches of all listeners of a node. count, sent_bytes: so far."""
+    """Serves the fetches of all of a node's listeners. ``count`` and ``sent_bytes`` are running totals."""
 
     def __init__(self, node: Node, backpressure: Backpressure) -> None:
         self.count = self.sent_bytes = 0
@@ -75,12 +78,12 @@ class FetchService:
         self._waiting_for: dict[Partition, set[PendingFetch]] = {}
         self._changed: dict[Shard, set[Partition]] = {shard: set() for shard in node.shards}
         self._confirmed_at = dict.fromkeys(node.shards, -math.inf)
-        """All that a shard committed before this monotonic time is applied here."""
+        """For each shard, a monotonic time such that everything committed before it has been applied here."""
         for shard in node.shards:
             shard.ready_loop.on_applied.append(partial(self._wake, shard))
 
     def fetch(self, pending: PendingFetch) -> None:
-        """Answer with what there is, or wait for bytes_min of records, wait_ms at most."""
+        """Answer a fetch as soon as ``bytes_min`` of records are available, or after ``wait_ms`` at the latest."""
         self.count += 1
         self._unanswered[pending.owner] = pending
         for wanted in pending.fetch.wanted:
@@ -95,14 +98,14 @@ class FetchService:
             self._in_turn(self._serve, pending)
 
     def forget(self, owner: FetchOwner) -> None:
-        """Drop the fetch of a connection that is gone."""
+        """Drop the pending fetch of a closed connection."""
         if (pending := self._unanswered.pop(owner, None)) is not None:
             self._release(pending)
 
     def _in_turn(self, step: Callable[[PendingFetch], None], pending: PendingFetch) -> None:
-        """Go on with a fetch when clients may, unless it is over by then.
+        """Run a step of a fetch in the next available time slice, unless the fetch has ended by then.
 
-        One entry can wake a thousand fetches, and each step of one may pass over 10,000 partitions.
+        One entry can wake a thousand fetches, and each step can iterate over 10,000 partitions.
         """
 
         def go_on() -> None:
@@ -125,8 +128,8 @@ class FetchService:
         bound_s = self._settings.fetch_staleness_ms / 1000
         if not bound_s or (not shard.core.leads and time.monotonic() - self._confirmed_at[shard] > bound_s):
             return True
-        # The consumer may have read further elsewhere than a follower or a new leader has applied. Told that its
-        # offset is out of range, it would jump to the start or the end.
+        # The consumer may have read further on another node than a follower or a new leader has applied. If
+        # it got OFFSET_OUT_OF_RANGE, it would reset its position to the start or the end.
         return any(
             (partition := shard.machine.partition(wanted.topic, wanted.partition)) is None
             or not partition.start <= wanted.offset <= partition.end
@@ -134,7 +137,7 @@ class FetchService:
         )
 
     def _confirm(self, pending: PendingFetch, asked: set[Shard]) -> None:
-        """Serve a fetch once this node has all that is committed now; refuse the shards where that takes too long."""
+        """Serve a fetch after a linearizable read on the ``asked`` shards. Those that fail or time out are refused."""
         asked_at = time.monotonic()
 
         def confirmed(shard: Shard, outcome: Outcome) -> None:
@@ -175,7 +178,10 @@ class FetchService:
                     self._waiting_for.setdefault(partition, set()).add(pending)
 
     def _closer_replica(self, shard: Shard, rack: str) -> int:
-        """Return the follower to which the leader sends a consumer of another rack, if one there keeps up."""
+        """Return a caught-up follower in the consumer's rack, or NO_REPLICA.
+
+        Only a leader in another rack redirects.
+        """
         if not rack or rack == self._node.config.rack or not shard.core.leads:
             return NO_REPLICA
         progress = shard.core.progress()
@@ -192,7 +198,7 @@ class FetchService:
         return max(near, key=lambda node: progress[node].match, default=NO_REPLICA)
 
     def _is_due(self, pending: PendingFetch) -> bool:
-        """Whether there is an error to answer with, or enough records."""
+        """Return whether the fetch should be answered now, because it has an error or enough records."""
         fetch, size, until = pending.fetch, 0, time.thread_time() + SLICE_S
         for shard, all_wanted in pending.by_shard.items():
             is_served = self._may_serve(shard)
@@ -209,12 +215,16 @@ class FetchService:
                     first = pending.places[wanted] = partition.place_of(wanted.offset)
                 last = partition.place_of(end)
                 size += max(min(last.at - first.at, wanted.bytes_max), 0 if size else first.size)
-                if size >= fetch.bytes_min or last.file is not first.file:  # an answer is from one file
+                # A response never spans two files of a partition, so waiting would not make it larger.
+                if size >= fetch.bytes_min or last.file is not first.file:
                     return True
         return False
 
     def _wake(self, shard: Shard) -> None:
-        """Entries were applied: answer the fetches that have something now. Those of idle partitions cost nothing."""
+        """After entries were applied, recheck the fetches that wait for a changed partition.
+
+        The others cost nothing.
+        """
         changed, woken = self._changed[shard], self._waiting[shard]
         if woken and self._may_serve(shard):
             woken = {pending for partition in changed for pending in self._waiting_for.get(partition, ())}
@@ -246,7 +256,7 @@ class FetchService:
                 del self._waiting_for[partition]
 
     def _answer(self, pending: PendingFetch) -> None:
-        self._release(pending)  # a step that was queued before this one may have had it wait
+        self._release(pending)  # A step that was queued earlier may have registered the fetch as waiting.
         del self._unanswered[pending.owner]
         left = min(
             pending.fetch.bytes_max, SMALL_BYTES if self._backpressure.is_full else _RESPONSE_BYTES_MAX
@@ -267,15 +277,15 @@ class FetchService:
             has_records = replica == NO_REPLICA and wanted.offset < (stable if read_committed else end)
             if has_records and (is_first or room >= HEAD_BYTES):
                 records = partition.read(wanted.offset, min(room, _READ_BYTES_MAX))
-                if (
-                    len(records) > room and not is_first
-                ):  # only the first batch may exceed the limits (KIP-74)
+                # Only the first batch of a response may exceed the limits (KIP-74).
+                if len(records) > room and not is_first:
                     records = b""
             aborted: Sequence[tuple[int, int]] | None = None
             if read_committed:
                 records, aborted = partition.transactions.for_read_committed(records, stable)
             if has_records and left > 0:
-                # Out of time is like out of room: the other partitions have their turn in the next fetch.
+                # Running out of time is treated like running out of space. The remaining partitions are read
+                # in the next fetch.
                 left = left - len(records) if time.thread_time() < until else 0
             is_first = is_first and not records
             self.sent_bytes += len(records)
@@ -286,7 +296,11 @@ class FetchService:
 def _error(
     pending: PendingFetch, shard: Shard, wanted: PartitionFetch, partition: Partition | None, is_served: bool
 ) -> str:
-    """Return a partition's error, in Kafka's order. is_served: this node may serve its shard, and is up to date."""
+    """Return a partition's error, with the same precedence as in Kafka, or "" if there is none.
+
+    Args:
+        is_served: Whether this node may serve the partition's shard and is up to date.
+    """
     if pending.fetch.error:
         return pending.fetch.error
     if not pending.user.topics.allows("read", wanted.topic):
@@ -299,6 +313,7 @@ def _error(
         return error
     if not is_served:
         return "NOT_LEADER_OR_FOLLOWER"
-    if pending.fetch.is_replica:  # members replicate by Raft, so this is Kafka's answer to an unknown replica
+    # Members replicate through Raft, so a replica's fetch gets Kafka's response to an unknown replica.
+    if pending.fetch.is_replica:
         return "NOT_LEADER_OR_FOLLOWER" if wanted.epoch == NO_EPOCH else "UNKNOWN_LEADER_EPOCH"
     return "" if partition.start <= wanted.offset <= partition.end else "OFFSET_OUT_OF_RANGE"

@@ -33,7 +33,7 @@ async def describe_groups(broker: KafkaBroker, request: Any, types: ModuleType) 
 
 
 def _describe(broker: KafkaBroker, name: str, error: str, types: ModuleType, *, with_operations: bool) -> Any:
-    # The response is written in turns, so the node may have lost its leadership since the request began.
+    # The response is generated in time slices, so the node may have lost leadership since the request began.
     error = group_denied("describe", name) or error or broker.groups.unavailable()
     view = None if error else broker.groups.view(name)
     group, phase, members = view or GroupView(Group(), Phase.EMPTY, [])
@@ -52,7 +52,7 @@ def _describe(broker: KafkaBroker, name: str, error: str, types: ModuleType, *, 
                 member_id=member.id,
                 group_instance_id=member.instance,
                 client_id=member.client,
-                client_host=f"/{member.host}",  # the way Java prints an address
+                client_host=f"/{member.host}",  # This is how Java formats an address.
                 member_metadata=member.metadata(group.protocol) if is_stable else b"",
                 member_assignment=member.assignment if is_stable else b"",
             )
@@ -65,7 +65,8 @@ def _describe(broker: KafkaBroker, name: str, error: str, types: ModuleType, *, 
 async def list_groups(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """List the groups that this node coordinates. Clients ask every node and merge the lists.
 
-    A follower's list is empty. Without a leader that would pass for a cluster without groups, so it is an error.
+    A follower returns an empty list. If there is no leader, it returns an error instead, because empty lists
+    from all nodes would look like a cluster without groups.
     """
     error = await broker.groups.fresh()
     if error == "NOT_COORDINATOR":

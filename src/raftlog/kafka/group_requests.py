@@ -1,4 +1,4 @@
-"""Requests about the members and the offsets of consumer groups, one function each."""
+"""Handlers for the requests about consumer group membership and committed offsets."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ from raftlog.store import consumer_groups
 from raftlog.store.consumer_groups import Committed, Member
 
 _METADATA_MAX: Final = 4096
-"""Longest note that comes with an offset, as in Kafka by default."""
+"""The maximum length of the metadata of a committed offset, which is also Kafka's default."""
 NAME_MAX: Final = 1_000
-"""Of a group or a transactional id."""
+"""The maximum length of a group id or a transactional id."""
 _DEFAULT_RETENTION: Final = timedelta(milliseconds=-1)
 
 
@@ -36,7 +36,7 @@ _DEFAULT_RETENTION: Final = timedelta(milliseconds=-1)
 
 
 def _refusal(group: str) -> str:
-    """Return the error for a membership request that is wrong on any node, or ""."""
+    """Return the error for a membership request that every node would reject, or "" if there is none."""
     return group_denied("read", group) or ("" if 0 < len(group) <= NAME_MAX else "INVALID_GROUP_ID")
 
 
@@ -46,7 +46,7 @@ async def _ask(broker: KafkaBroker, group: str, event: Event) -> Reply:
 
 
 async def join_group(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Make a consumer a member; answered when the rebalance that it causes is over."""
+    """Add a consumer to a group. The response is sent when the join phase of the resulting rebalance completes."""
     settings, client = broker.groups.settings, CALLER.get()
     session_ms = _milliseconds(request.session_timeout)
     rebalance_ms = _milliseconds(getattr(request, "rebalance_timeout", request.session_timeout))
@@ -89,7 +89,7 @@ async def join_group(broker: KafkaBroker, request: Any, types: ModuleType) -> An
 
 
 async def sync_group(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Give a member its partitions, once the group's leader has assigned them."""
+    """Return a member's assignment, once the group leader has sent the assignments."""
     given = {member.member_id: bytes(member.assignment) for member in request.assignments}
     event = Sync(request.member_id, getattr(request, "group_instance_id", None), request.generation_id, given)
     reply = await _ask(broker, request.group_id, event)
@@ -102,14 +102,14 @@ async def sync_group(broker: KafkaBroker, request: Any, types: ModuleType) -> An
 
 
 async def heartbeat(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Note that a member is alive; tell it when it must join again."""
+    """Record that a member is alive. The response tells it whether it must rejoin."""
     event = Heartbeat(request.member_id, getattr(request, "group_instance_id", None), request.generation_id)
     reply = await _ask(broker, request.group_id, event)
     return make(types.HeartbeatResponse, throttle_time=NO_THROTTLE, error_code=code(reply.error))
 
 
 async def leave_group(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Let members go at once, so that nobody waits for their sessions to end."""
+    """Remove members immediately, so that the group does not wait for their sessions to expire."""
     many = getattr(request, "members", None)
     replies: list[tuple[Any, str]] = []
     refused = _refusal(request.group_id) or broker.groups.unavailable()
@@ -138,7 +138,7 @@ async def leave_group(broker: KafkaBroker, request: Any, types: ModuleType) -> A
 
 
 def _partition_refusal(broker: KafkaBroker, topic: str, number: int) -> str:
-    """Return why a group's offset of a partition may not be changed, or ""."""
+    """Return the error that prevents changing a group's offset for this partition, or "" if there is none."""
     is_known = broker.machine.lists(topic.encode(), number)
     return topic_denied("read", topic) or ("" if is_known else "UNKNOWN_TOPIC_OR_PARTITION")
 
@@ -156,7 +156,7 @@ def _by_topic(errors: dict[tuple[str, int], str], topic_kind: type, partition_ki
 
 
 def _partitions(request: Any) -> dict[tuple[str, int], Any]:
-    """Return a request's partitions by topic and number. Of duplicates, the last one counts."""
+    """Return a request's partitions by topic and number. If a partition is repeated, the last occurrence wins."""
     return {
         (topic.name, partition.partition_index): partition
         for topic in request.topics
@@ -171,7 +171,8 @@ def offsets_to_commit(
     at_ms = int(time.time() * 1000)
     retention = getattr(request, "retention_time", _DEFAULT_RETENTION)
     if retention != _DEFAULT_RETENTION:
-        # The log has one retention for all offsets, so the time that it counts from carries the difference.
+        # The state machine has one retention time for all offsets, so a custom one is implemented by shifting
+        # the commit's timestamp.
         at_ms += _milliseconds(retention) - int(broker.groups.settings.offsets_retention_s * 1000)
     denied = group_denied("read", request.group_id)
     errors: dict[tuple[str, int], str] = {}
@@ -188,11 +189,11 @@ def offsets_to_commit(
 
 
 async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Commit offsets; they are in the log before the answer."""
+    """Commit offsets. The response is sent after they have been committed to the log."""
     offsets, errors = offsets_to_commit(broker, request)
     instance = getattr(request, "group_instance_id", None)
     sender = Heartbeat(request.member_id, instance, request.generation_id_or_member_epoch, commits=True)
-    # A node that is not the coordinator yet, or any more, may not have heard of a topic.
+    # A node that is not the coordinator, or is still loading, may not know about a topic yet.
     unknown = broker.groups.unavailable() or "UNKNOWN_TOPIC_OR_PARTITION"
     error = ""
     if offsets or "OFFSET_METADATA_TOO_LARGE" in errors.values():
@@ -211,10 +212,11 @@ async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) ->
 
 
 async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say what a group has committed, −1 where nothing is; linearizable.
+    """Return a group's committed offsets, with −1 for a partition that has none. The read is linearizable.
 
-    With require_stable, a partition whose offset an open transaction may yet change is to be asked for again (KIP-447).
-    A group's error is repeated for each partition: aiokafka reads only those, and would otherwise reset its position.
+    With require_stable, a partition that has a pending offset in an open transaction gets a retriable error
+    (KIP-447). A group-level error is repeated for each partition, because aiokafka reads only the partition
+    errors and would otherwise reset its position.
     """
     error = group_denied("describe", request.group_id) or await broker.groups.fresh()
     group = broker.groups.stored(request.group_id)
@@ -255,7 +257,7 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
 
 
 async def offset_delete(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Delete a group's offsets of some partitions, except for topics that its members subscribe to."""
+    """Delete a group's offsets for the given partitions, except in topics to which its members subscribe."""
     name = request.group_id
     error = (
         group_denied("delete", name) or ("" if name else "INVALID_GROUP_ID") or await broker.groups.fresh()
@@ -265,7 +267,7 @@ async def offset_delete(broker: KafkaBroker, request: Any, types: ModuleType) ->
         error, results = _deletable_offsets(broker, request)
     if keys := [key for key, refused in results.items() if not refused]:
         error = await broker.groups.write(consumer_groups.forget(name, keys))
-        if error == "GROUP_ID_NOT_FOUND":  # the group is not in the log yet, so it has no offsets
+        if error == "GROUP_ID_NOT_FOUND":  # The group is not in the log yet, so it has no offsets.
             error = ""
     return make(
         types.OffsetDeleteResponse,

@@ -1,6 +1,7 @@
-"""Consumer groups on this node: the coordinator while it leads, given a clock, the log and connections.
+"""Runs the group coordinator while this node is the leader, and connects it to the clock, the log and clients.
 
-The coordinator is whoever leads, so a new leader becomes it once it has applied all that its predecessors committed.
+The leader of shard 0 coordinates all groups. A new leader takes over once it has applied everything that
+earlier leaders committed.
 """
 
 from __future__ import annotations
@@ -22,11 +23,14 @@ from raftlog.store.consumer_groups import GROUPS_MAX, NO_GENERATION, Committed, 
 _STALL_S: Final = 1.0
 _EXPIRY_S: Final = 10.0
 _UNUSED_GROUPS_S: Final = 600.0
-"""How often groups with neither members nor offsets are removed, as in Kafka. Until then they are listed as empty."""
+"""The interval at which groups without members or offsets are removed, as in Kafka.
+
+Until then, they are listed as empty.
+"""
 
 
 class GroupService:
-    """Answers for all consumer groups while this node leads."""
+    """Handles the requests of all consumer groups while this node is the leader."""
 
     def __init__(self, ready_loop: ReadyLoop, settings: GroupSettings) -> None:
         self.settings = settings
@@ -37,15 +41,20 @@ class GroupService:
         self._ticked = self._checked = self._expired = time.monotonic()
         self._stalled_s = 0.0
 
-    # --- being the coordinator ----------------------------------------------------------------------------
+    # --- coordinator lifecycle ----------------------------------------------------------------------------
 
     def _now(self) -> float:
-        """Return the coordinator's time. It stands still while this process does, or members that could not be heard
-        would count as dead."""
+        """Return the coordinator's time, which does not advance while this process is stalled.
+
+        Otherwise the sessions of members whose heartbeats could not be processed would expire.
+        """
         return time.monotonic() - self._stalled_s
 
     def current(self) -> Coordinator | None:
-        """Return the coordinator, None while this node does not lead or does not know yet what its predecessors did."""
+        """Return the coordinator, or None if this node is not the leader or is still loading the groups.
+
+        This also starts or stops the coordinator if leadership has changed.
+        """
         core = self._ready_loop.core
         if self._coordinator is not None and (not core.leads or core.term != self._term):
             coordinator, self._coordinator = self._coordinator, None
@@ -67,7 +76,7 @@ class GroupService:
             self._coordinator = Coordinator(lambda: self._machine.consumers.groups, clock, now)
 
     def tick(self) -> None:
-        """Let time pass; called several times a second."""
+        """Expire sessions, rebalances and old offsets. This is called several times a second."""
         now = time.monotonic()
         self._stalled_s += max(0.0, now - self._ticked - _STALL_S)
         self._ticked = now
@@ -94,7 +103,7 @@ class GroupService:
             self._expired = now
 
     def _act(self, coordinator: Coordinator) -> None:
-        """Do what the coordinator has decided."""
+        """Send the coordinator's pending replies, and propose its pending commands."""
         for decision in coordinator.take():
             if isinstance(decision, Answer):
                 ticket = decision.ticket
@@ -112,7 +121,7 @@ class GroupService:
 
         self._ready_loop.propose(command, stored)
 
-    # --- what clients ask ---------------------------------------------------------------------------------
+    # --- client requests ----------------------------------------------------------------------------------
 
     def unavailable(self) -> str:
         """Return the error for a request that this node cannot coordinate now, or "" if it can."""
@@ -121,10 +130,11 @@ class GroupService:
         return "COORDINATOR_LOAD_IN_PROGRESS" if self._ready_loop.core.leads else "NOT_COORDINATOR"
 
     async def ask(self, group: str, event: Event) -> Reply:
-        """Give the coordinator an event and wait for the answer, which a rebalance may take its time for."""
+        """Pass an event to the coordinator and wait for the reply, which can take as long as a rebalance."""
         coordinator = self.current()
         if coordinator is None:
-            # Like Kafka, spare heartbeats and syncs the news that it is loading: some clients give up on it.
+            # As in Kafka, heartbeats and syncs never get COORDINATOR_LOAD_IN_PROGRESS, because some clients
+            # treat it as fatal.
             if self._ready_loop.core.leads and isinstance(event, Heartbeat) and not event.commits:
                 return Reply()
             if self._ready_loop.core.leads and isinstance(event, Sync):
@@ -158,7 +168,7 @@ class GroupService:
         return await self.write(consumer_groups.commit(group, generation, member, offsets))
 
     async def delete(self, group: str) -> str:
-        """Delete an empty group with its offsets, after fresh(). Return the error, or "" for none."""
+        """Delete an empty group and its offsets, and return the error or "". Call ``fresh()`` first."""
         coordinator = self.current()
         if coordinator is None:
             return self.unavailable()
@@ -169,21 +179,21 @@ class GroupService:
             return "NON_EMPTY_GROUP"
         coordinator.drop_if_empty(group)
         error = await self.write(consumer_groups.delete(group))
-        # The log does not know a group that has only given out member IDs.
+        # A group that has only issued member IDs is not in the log.
         return "" if error == "GROUP_ID_NOT_FOUND" else error
 
     async def write(self, command: bytes) -> str:
-        """Put a command into the log; return its error as clients of groups know it."""
+        """Commit a command, and return its error in the form that clients expect from a group coordinator."""
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._ready_loop.propose(command, lambda outcome: None if done.done() else done.set_result(outcome))
         error = (await done).error
         return FOR_COORDINATORS.get(error, error)
 
     async def fresh(self) -> str:
-        """Wait until the coordinator is loaded and has all that was committed before. Return the error, or ""."""
+        """Wait until the coordinator is loaded and all earlier commits are applied. Return the error, or ""."""
         if not self._ready_loop.core.leads:
             return "NOT_COORDINATOR"
-        self.current()  # a new leader starts to load, and that read is answered before ours
+        self.current()  # On a new leader this starts loading, whose read completes before the one below.
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._ready_loop.read(lambda outcome: None if done.done() else done.set_result(outcome))
         error = (await done).error
@@ -195,5 +205,5 @@ class GroupService:
         return None if coordinator is None else coordinator.view(name)
 
     def stored(self, name: str) -> Group | None:
-        """Return what the log says of a group."""
+        """Return a group's replicated state, or None if it has none."""
         return self._machine.consumers.groups.get(name)

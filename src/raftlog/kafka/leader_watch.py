@@ -1,4 +1,4 @@
-"""Waiting out an election, for requests that some clients do not send again."""
+"""Waits for an election to finish, on behalf of requests that some clients do not retry."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _POLL_S: Final = 0.01
 
 
 class LeaderWatch:
-    """When this node last knew a leader of shard 0, and when it last was that leader."""
+    """Tracks when this node last knew a leader of shard 0, and when it was last that leader itself."""
 
     def __init__(self, ready_loop: ReadyLoop, config: NodeConfig) -> None:
         timeout_s = config.tick("election_ticks") * config.tick("tick_ms") / 1000
@@ -26,7 +26,7 @@ class LeaderWatch:
         self._known_at, self._led_at = time.monotonic(), -math.inf
 
     def tick(self) -> None:
-        """Note who leads; called several times a second."""
+        """Record the current leadership. This is called several times a second."""
         if self._core.leader:
             self._known_at = time.monotonic()
         if self._core.leads:
@@ -34,13 +34,14 @@ class LeaderWatch:
 
     @property
     def led_recently(self) -> bool:
-        """Whether this node leads, or did so within wait_s."""
+        """Whether this node is the leader, or was within the last ``wait_s`` seconds."""
         return self._core.leads or time.monotonic() < self._led_at + self.wait_s
 
     async def confirm(self) -> bool:
-        """Wait until a majority has confirmed a leader and this node is up to date; return whether that happened.
+        """Wait until a majority has confirmed a leader and this node is up to date. Return False on timeout.
 
-        The wait ends wait_s after a leader was last known, so a node that is cut off does not delay clients.
+        The wait ends ``wait_s`` after a leader was last known, so a partitioned node does not keep delaying
+        clients.
         """
         self.tick()
         deadline = self._known_at + self.wait_s

@@ -1,6 +1,7 @@
-"""A client's SASL exchange: SaslHandshake names the mechanism, SaslAuthenticate carries its messages.
+"""A client's SASL exchange. SaslHandshake selects the mechanism, and SaslAuthenticate carries its messages.
 
-No I/O. A connection has one attempt. Sources: KIP-152, RFC 5802 (SCRAM), RFC 4616 (PLAIN).
+This module does no I/O. Each connection gets one attempt. Sources: KIP-152, RFC 5802 (SCRAM), RFC 4616
+(PLAIN).
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from raftlog.security.users import User, Users
 
 SASL_HANDSHAKE, SASL_AUTHENTICATE = 17, 36
 MECHANISMS: Final = (SHA_256, SHA_512, "PLAIN")
-"""PLAIN is for clients whose SCRAM is broken; like the others it is only ever spoken inside TLS."""
+"""PLAIN is offered for clients with a broken SCRAM implementation. All mechanisms are used only over TLS."""
 _WRONG: Final = "wrong user name or password"
 _OLD_CLIENT: Final = (
     "invalid SCRAM nonce, as sent by librdkafka before 2.6.1; upgrade the client, or use the PLAIN mechanism"
@@ -47,8 +48,13 @@ async def late_authenticate(_broker: object, _request: Any, types: ModuleType) -
 
 
 class Login:
-    """One exchange. user: who it is, once that is proved. failure: why it has failed, with nothing that the client
-    sent in it. claimed: who it says it is; a user who is not listed has no name."""
+    """One SASL exchange.
+
+    Attributes:
+        user: The authenticated user, once authentication has succeeded.
+        claimed: The user that the client claims to be. For an unknown user, its name is empty.
+        failure: Why authentication failed. It never contains data that the client sent.
+    """
 
     def __init__(self, users: Users) -> None:
         self.user: User | None = None
@@ -59,7 +65,10 @@ class Login:
         self._scram: Any = None
 
     def answer(self, key: int, version: int, data: bytes, at: int) -> bytes:
-        """Return the response to the request in data from at on. Raises ProtocolError for one that is out of turn."""
+        """Return the response to the request that starts at position ``at`` in ``data``.
+
+        Raises ProtocolError if the request is not the next step of the exchange.
+        """
         expected = SASL_AUTHENTICATE if self._mechanism else SASL_HANDSHAKE
         if self._mechanism and not self.failure and key == SASL_HANDSHAKE and version in (0, 1):
             self.failure = "ILLEGAL_SASL_STATE"
@@ -71,7 +80,8 @@ class Login:
         return packed(handle(parse(kind, data, at), types))
 
     def _handshake(self, request: Any, types: ModuleType) -> Any:
-        if request.__version__ == 0:  # its messages would come without Kafka's framing
+        # With version 0, the SASL messages would arrive without Kafka's framing.
+        if request.__version__ == 0:
             self.failure = "UNSUPPORTED_VERSION"
         elif request.mechanism not in MECHANISMS:
             self.failure = "UNSUPPORTED_SASL_MECHANISM"
@@ -114,7 +124,8 @@ class Login:
             challenge = str(self._scram.get_server_first())
             self._nonce = challenge.partition(",")[0]
             return challenge
-        if self._nonce not in message.split(","):  # scramp checks it too; this is for the better message
+        # scramp checks the nonce too. This check only gives a more helpful error message.
+        if self._nonce not in message.split(","):
             self.failure = _OLD_CLIENT
             return ""
         self._scram.set_client_final(message)

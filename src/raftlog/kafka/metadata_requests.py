@@ -30,17 +30,18 @@ _TOPIC_OPERATIONS: Final[dict[Operation, tuple[int, ...]]] = {
     "alter": (7, 11),
     "describe": (8, 10),
 }
-"""Kafka's numbers for what each permission allows. 10 and 11 are DescribeConfigs and AlterConfigs."""
+"""The Kafka ACL operation codes that each permission grants. 10 and 11 are DescribeConfigs and AlterConfigs."""
 _CLUSTER_ACTION, _IDEMPOTENT_WRITE = 9, 12
 _CATCH_UP_S: Final = 0.5
 _RETRY_S: Final = 0.5
 
 
 async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Return the live brokers, the leaders and the topics. Create a topic that is asked for, where that is allowed.
+    """Return the live brokers, the leaders and the topics. Auto-create requested topics where that is allowed.
 
-    Raises ProtocolError, which closes the connection, if all topics are asked of a node that has not joined: that
-    answer has no place for an error, and an empty list would take their topics from clients.
+    Raises ProtocolError, which closes the connection, if a node that has not joined the cluster is asked for
+    all topics. That response has no field for an error, and an empty list would make clients forget their
+    topics.
     """
     if request.topics is None:
         if not broker.has_joined:
@@ -79,7 +80,7 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
 
 
 async def _find(broker: KafkaBroker, names: Iterable[bytes], *, auto_create: bool) -> dict[bytes, str]:
-    """Create the missing topics if that is allowed, and return the errors that are not just a missing topic."""
+    """Auto-create the missing topics if that is allowed, and return each topic's error other than not existing."""
     errors, missing, turns = {}, [], broker.node.turns
     async for name in turns.each(names):
         if denied := topic_denied("describe", name.decode()):
@@ -87,7 +88,7 @@ async def _find(broker: KafkaBroker, names: Iterable[bytes], *, auto_create: boo
         elif name not in broker.machine.topics:
             missing.append(name)
     if missing and broker.leader and not broker.leads:
-        await broker.read(_CATCH_UP_S)  # a topic may just have been created through another node
+        await broker.read(_CATCH_UP_S)  # The topic may just have been created through another node.
     room, new = TopicRoom(broker.machine), []
     async for name in turns.each(missing):
         if name in broker.machine.topics or reserved(name):
@@ -106,10 +107,10 @@ async def _find(broker: KafkaBroker, names: Iterable[bytes], *, auto_create: boo
 
 
 async def _create(broker: KafkaBroker, names: Collection[bytes]) -> None:
-    """Create topics and wait for them, through an election if there is one.
+    """Create topics and wait until they exist, even if an election intervenes.
 
-    Kafka answers at once with an error that means "ask again". But kafka-python lets either of Kafka's two codes escape
-    to the application while it looks for a coordinator, and kafkajs does not retry one of them.
+    Kafka instead responds at once with one of two retriable errors. However, kafka-python raises either of
+    them to the application while it is looking for a coordinator, and kafkajs does not retry one of them.
     """
     catalog, deadline = broker.node.catalog, time.monotonic() + election_wait_s(broker)
     missing = set(names)
@@ -145,13 +146,14 @@ def _cluster_operations() -> int:
     return (
         _bits(_TOPIC_OPERATIONS["describe"])
         + _bits((*_TOPIC_OPERATIONS["alter"], _CLUSTER_ACTION)) * user.cluster.allows("alter")
-        + _bits(_TOPIC_OPERATIONS["create"]) * user.topics.allows("create")  # a topic of any name
+        # This requires permission to create a topic of any name.
+        + _bits(_TOPIC_OPERATIONS["create"]) * user.topics.allows("create")
         + _bits((_IDEMPOTENT_WRITE,)) * any(user.topics.allowed["write"])
     )
 
 
 def _in_sync(shard: Shard, offline: Collection[int]) -> tuple[int, ...]:
-    """Return the in-sync replicas. Only the leader knows their progress; a follower goes by its connections."""
+    """Return the in-sync replicas. Only the leader knows their progress, so a follower returns the online voters."""
     nodes = shard.in_sync() if shard.core.leads else shard.core.membership.voters
     return tuple(node for node in sorted(nodes) if node not in offline)
 
@@ -161,7 +163,8 @@ def _describe_topic(
 ) -> Any:
     topic = None if error else broker.machine.topics.get(name)
     if topic is None and not error:
-        # A node without a leader cannot know that the topic does not exist. Clients ask again.
+        # A node without a leader cannot be sure that the topic does not exist, so it returns a retriable
+        # error.
         error = (
             "UNKNOWN_TOPIC_OR_PARTITION" if broker.has_joined and broker.leader else "LEADER_NOT_AVAILABLE"
         )

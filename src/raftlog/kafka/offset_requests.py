@@ -21,13 +21,13 @@ LATEST: Final = -1
 EARLIEST: Final = -2
 MAX_TIMESTAMP: Final = -3
 _DEBUGGER: Final = -2
-"""The replica ID of a client that wants an answer from a follower too."""
+"""The replica ID that a client sends if it accepts a response from a follower."""
 
 
 async def _up_to_date(
     broker: KafkaBroker, partitions: Iterable[tuple[str, int]], *, leader_only: bool = True
 ) -> set[Shard]:
-    """Wait until the partitions' shards are up to date here, and return those that are (thesis §6.4)."""
+    """Do a linearizable read on the partitions' shards (thesis §6.4), and return those on which it succeeded."""
 
     async def confirm(shard: Shard) -> bool:
         return (shard.core.leads or not leader_only) and not (await ask(shard.ready_loop.read, 5.0)).error
@@ -48,13 +48,16 @@ def _partition_error(
 
 
 def _epochs(partition: Partition, term: int) -> list[tuple[int, int]]:
-    """Return each leader epoch with its first offset. The present one counts even without records."""
+    """Return each leader epoch with its first offset. The current epoch is included even if it has no records."""
     epochs = partition.epochs()
     return epochs if epochs and epochs[-1][0] >= term else [*epochs, (term, partition.end)]
 
 
 async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say where partitions begin and end, where a time begins, or which record is the newest; linearizable."""
+    """Return the earliest or latest offset, the offset for a timestamp, or that of the highest timestamp.
+
+    The read is linearizable.
+    """
     wanted: dict[str, dict[int, list[Any]]] = {}
     for topic in request.topics:
         for asked in topic.partitions:
@@ -79,7 +82,8 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
         if not error and partition is not None:
             try:
                 offset, timestamp = await _offset_at(broker, partition, at_ms, isolation == 1)
-            except FileNotFoundError:  # deleted or compacted meanwhile; clients ask again
+            except FileNotFoundError:
+                # The file was deleted or compacted during the search, so return an error that clients retry.
                 error = "LEADER_NOT_AVAILABLE"
             begun = (epoch for epoch, first in _epochs(partition, term) if first <= offset)
             epoch = term if at_ms == LATEST else max(begun, default=NO_EPOCH)
@@ -102,7 +106,7 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
 async def _offset_at(
     broker: KafkaBroker, partition: Partition, asked: int, read_committed: bool
 ) -> tuple[int, int]:
-    """Return an offset and its timestamp; NOT_FOUND if there is no such record, or the client may not read it yet."""
+    """Return an offset and its timestamp, or NOT_FOUND if there is no such record or it is not yet readable."""
     if asked == LATEST:
         return partition.stable if read_committed else partition.end, -1
     if asked == EARLIEST:
@@ -118,8 +122,11 @@ async def _offset_at(
 
 
 async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say where the records of a leader's epoch end. Consumers ask after a change of leader, to learn whether what
-    they have read was truncated (KIP-320). Here it never is."""
+    """Return the end offset of a leader epoch.
+
+    Consumers ask after a leader change, to detect whether records that they have read were truncated
+    (KIP-320). In raftlog, that never happens.
+    """
     served = await _up_to_date(
         broker, ((topic.topic, asked.partition) for topic in request.topics for asked in topic.partitions)
     )

@@ -1,4 +1,4 @@
-"""A place in a connection's queue of responses."""
+"""A slot in a connection's queue of responses."""
 
 from __future__ import annotations
 
@@ -6,9 +6,11 @@ from collections.abc import Callable
 
 
 class PendingResponse:
-    """A request that waits for its answer, or several that are answered together.
+    """The response slot of one request, or of several requests that are answered together.
 
-    deadline: monotonic seconds, None without one. late: answers it once the deadline has passed.
+    Attributes:
+        deadline: The monotonic time at which the request times out, or None.
+        late: Called to answer the request once the deadline has passed.
     """
 
     __slots__ = ("answer", "deadline", "late", "requests")

@@ -1,7 +1,7 @@
-"""Produce and Fetch by hand: the two requests whose cost is every message's cost.
+"""Purpose-built codecs for Produce and Fetch, the two requests on the path of every message.
 
-kio parses any request from its schema and is used for all others; a Produce of one batch costs it about fifty
-times what it costs here. Layouts: kafka.apache.org/protocol; Produce 0 to 8, Fetch 4 to 11.
+All other requests are parsed by kio from their schemas. For a Produce with one batch, kio is about fifty
+times slower than this module. Source: kafka.apache.org/protocol (Produce 0 to 8, Fetch 4 to 11).
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ _I16: Final = struct.Struct(">h")
 _I32: Final = struct.Struct(">i")
 _I64: Final = struct.Struct(">q")
 _ELEMENTS_MAX: Final = 20_000
-"""Of all lists of a request together: every partition, each under a topic of its own."""
+"""The limit on the elements of all lists in a request. It allows every partition, each under its own topic entry."""
 PRODUCE_VERSION_MIN: Final = 3
-"""Earlier versions carry messages of an older format. They are read only to be refused."""
+"""Earlier versions use an older message format. They are parsed only so that they can be rejected."""
 _PRODUCE_VERSION_MAX: Final = 8
 _FULL_FETCH_EPOCHS: Final = (0, -1)
 """The session epochs of a fetch that lists all its partitions (KIP-227)."""
@@ -45,7 +45,7 @@ class Produce(NamedTuple):
 
 
 class RequestReader:
-    """Reads a request's body. Raises ProtocolError beyond its end, and for lengths that make no sense."""
+    """Reads a request's body. Raises ProtocolError if it is truncated or contains an invalid length."""
 
     __slots__ = ("_elements", "at", "data")
 
@@ -63,7 +63,7 @@ class RequestReader:
         return value
 
     def text(self) -> bytes:
-        """Return the next string, "" for null."""
+        """Return the next string, or b"" if it is null."""
         return self.take(max(0, self.number(_I16)))
 
     def take(self, length: int) -> bytes:
@@ -75,7 +75,7 @@ class RequestReader:
         return self.data[at:end]
 
     def count(self) -> int:
-        """Return the length of an array, 0 for null."""
+        """Return the length of the next array, or 0 if it is null."""
         count = max(0, self.number(_I32))
         self._elements += count
         if self._elements > _ELEMENTS_MAX:
@@ -84,7 +84,7 @@ class RequestReader:
 
 
 def read_produce(data: bytes, at: int, version: int = _PRODUCE_VERSION_MAX) -> Produce:
-    """Return the Produce request in data from at on."""
+    """Parse the Produce request whose body starts at position ``at``."""
     reader = RequestReader(data, at)
     length = reader.number(_I16) if version >= PRODUCE_VERSION_MIN else -1
     transactional_id = reader.take(length) if length >= 0 else None
@@ -100,9 +100,13 @@ def read_produce(data: bytes, at: int, version: int = _PRODUCE_VERSION_MAX) -> P
 
 
 class Produced(NamedTuple):
-    """What one batch is answered. offset: of its first record. start: the partition's.
+    """The result for one batch. Only version 8 of the response includes ``message`` and ``records``.
 
-    message: why it was refused. records: the positions of those that are at fault. Only version 8 has these two.
+    Attributes:
+        offset: The offset of the batch's first record.
+        start: The partition's log start offset.
+        message: The reason why the batch was rejected.
+        records: The positions of the invalid records in the batch.
     """
 
     asked: PartitionData
@@ -118,7 +122,7 @@ def _text(text: bytes) -> bytes:
 
 
 def write_produce(version: int, results: list[Produced]) -> bytes:
-    """Return a Produce response, which names each topic once."""
+    """Encode a Produce response, in which each topic appears once."""
     by_topic: dict[bytes, list[Produced]] = {}
     for result in results:
         by_topic.setdefault(result.asked.topic, []).append(result)
@@ -140,7 +144,7 @@ def write_produce(version: int, results: list[Produced]) -> bytes:
 
 
 class PartitionFetch(NamedTuple):
-    """What is asked of one partition. epoch: the leader epoch that the client believes in."""
+    """The part of a Fetch request for one partition. ``epoch`` is the leader epoch according to the client."""
 
     topic: bytes
     partition: int
@@ -150,9 +154,12 @@ class PartitionFetch(NamedTuple):
 
 
 class Fetch(NamedTuple):
-    """A Fetch request. rack: the consumer's. is_replica: it claims to come from a broker.
+    """A Fetch request.
 
-    error: why the whole request is refused.
+    Attributes:
+        rack: The consumer's rack.
+        is_replica: Whether the request claims to come from a broker.
+        error: The error for which the entire request is rejected, or "".
     """
 
     wait_ms: int
@@ -169,7 +176,7 @@ _FETCH_HEAD: Final = struct.Struct(">iiiib")
 
 
 def read_fetch(version: int, data: bytes, at: int) -> Fetch:
-    """Return the Fetch request in data from at on."""
+    """Parse the Fetch request whose body starts at position ``at``."""
     reader = RequestReader(data, at)
     try:
         replica, wait_ms, bytes_min, bytes_max, isolation = _FETCH_HEAD.unpack_from(data, at)
@@ -177,9 +184,8 @@ def read_fetch(version: int, data: bytes, at: int) -> Fetch:
         raise ProtocolError("a request is truncated") from error
     reader.at += _FETCH_HEAD.size
     if version >= 7:
-        reader.number(
-            _I32
-        )  # the session's ID. No session is ever made, so there is none to continue or to close
+        # Skip the session ID. raftlog never creates fetch sessions, so there is none to continue or close.
+        reader.number(_I32)
         if reader.number(_I32) not in _FULL_FETCH_EPOCHS:
             return Fetch(0, 0, 0, [], error="FETCH_SESSION_ID_NOT_FOUND")
     wanted: dict[tuple[bytes, int], PartitionFetch] = {}
@@ -190,7 +196,7 @@ def read_fetch(version: int, data: bytes, at: int) -> Fetch:
             epoch = reader.number(_I32) if version >= 9 else -1
             offset = reader.number(_I64)
             if version >= 5:
-                reader.number(_I64)  # where a replica's own log starts
+                reader.number(_I64)  # the log start offset of a fetching replica
             size = max(0, reader.number(_I32))
             wanted[topic, partition] = PartitionFetch(topic, partition, offset, size, epoch)
     for _ in range(reader.count() if version >= 7 else 0):  # partitions to drop from a session
@@ -209,10 +215,15 @@ def read_fetch(version: int, data: bytes, at: int) -> Fetch:
 
 
 class Fetched(NamedTuple):
-    """What one partition answers. end: the next offset to be written. replica: where to fetch instead.
+    """The part of a Fetch response for one partition.
 
-    stable: the last stable offset. aborted: the producer and first offset of each aborted transaction in records;
-    None unless the consumer reads committed records.
+    Attributes:
+        start: The log start offset.
+        end: The high watermark, which is the offset of the next record.
+        stable: The last stable offset.
+        replica: The preferred read replica, from which the consumer should fetch instead.
+        aborted: The producer id and first offset of each aborted transaction in ``records``. It is None
+            unless the consumer uses read_committed.
     """
 
     asked: PartitionFetch
@@ -226,7 +237,7 @@ class Fetched(NamedTuple):
 
 
 def write_fetch(version: int, fetched: list[Fetched], request_error: int = 0) -> bytes:
-    """Return a Fetch response. Partitions of a topic that follow each other are listed under one name."""
+    """Encode a Fetch response. Consecutive partitions of the same topic share one topic entry."""
     parts = [_I32.pack(0)]
     if version >= 7:
         parts.append(struct.pack(">hi", request_error, 0))  # no session

@@ -1,8 +1,11 @@
-"""The fast path of Produce: requests of one batch each, which is what librdkafka sends.
+"""The fast path for Produce requests that contain a single batch, which is what librdkafka sends.
 
-Pipelined requests that differ in nothing but their correlation id and their batch make a run. A run is admitted once,
-replicated as one entry and answered at once, so that each further request costs little more than its checksum. Its
-batches succeed or fail together; those of an idempotent producer need not, so each of them is a run of its own.
+A run is a series of pipelined requests that differ only in their correlation id and their batch. It is
+admitted once, replicated as one log entry and answered in one step, so each additional request costs little
+more than its checksum.
+
+The batches of a run succeed or fail together. That does not hold for the batches of an idempotent producer,
+so each of those is a separate run.
 """
 
 from __future__ import annotations
@@ -19,15 +22,21 @@ from raftlog.store.produced_batches import ordinary
 
 RUN_BYTES_MAX: Final = 256 << 10
 _REQUEST: Final = struct.Struct(">i4s4s")
-"""Its length, its API key and version, and its correlation id."""
+"""The start of a request: its length, its API key and version, and its correlation id."""
 _BODY: Final = struct.Struct(">hhiih")
 _PARTITION: Final = struct.Struct(">iii")
 _OFFSET_IN_RESPONSE: Final = 16
-"""Plus the length of the topic's name."""
+"""The position of the base offset in a response body, not counting the length of the topic's name."""
 
 
 def read_run(version: int, request: bytes, at: int) -> ProduceRun | None:
-    """Return the run that a Produce with a single batch begins; None for any other. at: where its body starts."""
+    """Start a run from a Produce request, or return None if the request does not qualify for the fast path.
+
+    It qualifies if it has a single batch and no transactional id, and acks is not 0.
+
+    Args:
+        at: The position at which the request's body starts.
+    """
     end = len(request)
     if end < at + _BODY.size or version < PRODUCE_VERSION_MIN:
         return None
@@ -46,7 +55,12 @@ def read_run(version: int, request: bytes, at: int) -> ProduceRun | None:
 
 
 class ProduceRun:
-    """One or more requests for one partition. first: the batch of the first, whose bytes are request."""
+    """One or more Produce requests for the same partition.
+
+    Args:
+        request: The bytes of the first request.
+        first: The first request's batch.
+    """
 
     __slots__ = ("_batches", "_request", "acks", "first", "requests", "timeout_ms", "version")
 
@@ -56,14 +70,22 @@ class ProduceRun:
         self.version, self._request = version, request
         self.acks, self.timeout_ms, self.first = acks, timeout_ms, first
         self.requests = [(request[4:8], 0)]
-        """The correlation id of each, and its first offset counted from the run's."""
+        """Each request's correlation id, and its base offset relative to the start of the run."""
         self._batches: list[bytes | bytearray] = [first.records]
 
     def extend(self, stream: bytearray, records: int, requests_max: int, bytes_max: int) -> tuple[int, int]:
-        """Take the requests that continue this run out of the front of a stream; return the run's records and bytes.
+        """Move the requests that continue this run from the front of ``stream`` into the run.
 
-        The first must have been admitted, and have no producer ID. The run ends before a batch that is not ordinary, so
-        that its request is answered like any other. records: of the first. requests_max, bytes_max: of the whole run.
+        The first request must have been admitted and must have no producer ID. The run stops before a batch
+        that does not qualify for the fast path, so that its request is handled separately.
+
+        Args:
+            records: The number of records in the first request.
+            requests_max: The limit on the number of requests in the run.
+            bytes_max: The limit on the total size of its batches.
+
+        Returns:
+            The run's total number of records and bytes.
         """
         request, size = self._request, len(self.first.records)
         api, alike = request[:4], request[8 : -size - 4]
@@ -88,13 +110,13 @@ class ProduceRun:
         return records, taken
 
     def command(self) -> bytes:
-        """Return what is proposed for it."""
+        """Return the command that appends the run's batches."""
         if len(self._batches) == 1:
             return commands.append(*self.first)
         return commands.append_many(self.first.topic, self.first.partition, self._batches)
 
     def responses(self, outcome: Outcome, start: int) -> bytes:
-        """Return the responses to all its requests, each with its length before it. start: the partition's."""
+        """Return the length-prefixed responses to all requests in the run. ``start`` is the log start offset."""
         error = code(outcome.error)
         length, before, after = _response(self.version, self.first.topic, self.first.partition, error, start)
         parts: list[bytes] = []
@@ -108,7 +130,7 @@ class ProduceRun:
 def _response(
     version: int, topic: bytes, partition: int, error: int, start: int
 ) -> tuple[bytes, bytes, bytes]:
-    """Return a response's length, what lies between its correlation id and its offset, and what follows."""
+    """Return the fixed parts of a response: its length, the bytes from correlation id to offset, and the rest."""
     body = write_produce(version, [Produced(PartitionData(topic, partition, b""), error, -1, start)])
     at = _OFFSET_IN_RESPONSE + len(topic)
     return (4 + len(body)).to_bytes(4), body[:at], body[at + 8 :]

@@ -1,4 +1,4 @@
-"""Produce requests: which batches are refused and why, in Kafka's order of errors. The others become proposals."""
+"""Handles Produce requests. Invalid batches are rejected with Kafka's error precedence, and the rest are proposed."""
 
 from __future__ import annotations
 
@@ -26,27 +26,27 @@ from raftlog.store.produced_batches import BatchRefusal
 from raftlog.store.versions import Version
 
 ProduceStep = asyncio.Future[Any] | None
-"""What must be done before the next step can be taken, if anything."""
+"""A future that must complete before the next step can run, or None if there is nothing to wait for."""
 _ACKS: Final = (-1, 0, 1)
 
 
 @dataclass(slots=True)
 class Traffic:
-    """What clients have sent, by whichever listener they came."""
+    """The number of records and bytes that clients have produced through all listeners."""
 
     produced: int = 0
     produced_bytes: int = 0
 
 
 class ProduceService:
-    """Takes the batches of all listeners of a node."""
+    """Validates and proposes the batches from all of a node's listeners."""
 
     def __init__(self, node: Node, transaction_service: TransactionService) -> None:
         self.traffic = Traffic()
         self._node, self._transactions = node, transaction_service
         self._settings = node.config.kafka
         self._unpacking = asyncio.Semaphore(2)
-        """Each may hold a batch that unpacks to 64 MiB."""
+        """Limits concurrent inspections of compressed batches, each of which can decompress to 64 MiB."""
 
     def timeout_s(self, asked_ms: int) -> float:
         """Return how long a request waits for its batches to be committed."""
@@ -55,9 +55,14 @@ class ProduceService:
     def admit(
         self, user: User, run: ProduceRun, stream: bytearray, requests_max: int
     ) -> tuple[Shard, Partition] | None:
-        """Return where a run may be proposed, and count it as traffic; None if produce() must decide.
+        """Admit a run to the fast path, count its traffic, and return its shard and partition.
 
-        stream: what follows its first request; the run takes what continues it, up to requests_max in all.
+        Return None if the request must go through ``produce()`` instead.
+
+        Args:
+            stream: The bytes received after the run's first request. Requests that continue the run are
+                removed from it and added to the run.
+            requests_max: The limit on the number of requests in the run.
         """
         name, number, batch = run.first
         shard, bytes_max = self._node.shard_of(name, number), self._settings.batch_bytes_max
@@ -84,9 +89,14 @@ class ProduceService:
     def produce(
         self, user: User, produce: Produce, done: Callable[[list[Produced]], None]
     ) -> tuple[Iterator[ProduceStep], Callable[[], None]]:
-        """Return steps that each propose one batch, and what answers for the batches that are late.
+        """Prepare to process a Produce request.
 
-        done: called once, when all are answered.
+        Args:
+            done: Called once, when every batch has a result or the request times out.
+
+        Returns:
+            An iterator of steps that each propose one batch, and a function to call on timeout, which reports
+            the unfinished batches as timed out.
         """
         results: list[Produced | None] = [None] * len(produce.data)
         left = len(results)
@@ -119,11 +129,14 @@ class ProduceService:
         return steps(), finish
 
     def in_sequence(self, partition: Partition, data: PartitionData, command: bytes) -> bytes:
-        """Return the command for an admitted batch, guarded if it might overtake its producer's first (KAFKA-15591).
+        """Return an admitted batch's command, guarded if the batch could overtake its producer's first (KAFKA-15591).
 
-        A partition that never had a batch has forgotten no producer, so there each must begin at 0. Whether an earlier
-        batch is still on its way is known only when this one is applied. A topic that was made again is exempt: its
-        producers go on with their sequences, and librdkafka takes a refusal as fatal.
+        A partition that has never had a batch cannot have forgotten a producer, so every producer must start
+        there at sequence 0. Whether an earlier batch is still in flight is known only when this one is
+        applied, so the state machine makes the check.
+
+        A topic that was deleted and recreated is exempt. Its producers continue their sequences, and
+        librdkafka treats a rejection as fatal.
         """
         if partition.end or not self._node.version.allows(Version.FIRST_BATCHES):
             return command
@@ -132,7 +145,7 @@ class ProduceService:
         return commands.unless_first(data.topic, data.partition, command) if is_later else command
 
     def _request_refusal(self, user: User, produce: Produce) -> BatchRefusal | None:
-        """Return why none of a request's batches is taken."""
+        """Return the rejection that applies to all batches of a request, if there is one."""
         if produce.version < PRODUCE_VERSION_MIN:
             return BatchRefusal("UNSUPPORTED_VERSION")
         if produce.transactional_id is not None:
@@ -157,7 +170,7 @@ class ProduceService:
     def _append(
         self, user: User, produce: Produce, data: PartitionData, answer: Callable[[Produced], None]
     ) -> Generator[ProduceStep, None, BatchRefusal | None]:
-        """Propose a batch, or return why not: once proposed, it is applied everywhere as it is."""
+        """Validate and propose a batch, or return its rejection. Once proposed, its content is not validated again."""
         if not user.topics.allows("write", data.topic):
             return BatchRefusal("TOPIC_AUTHORIZATION_FAILED")
         shard = self._node.shard_of(data.topic, data.partition)
@@ -186,7 +199,7 @@ class ProduceService:
                 while not inspection.done():
                     yield inspection
             finally:
-                inspection.cancel()  # if the client is gone
+                inspection.cancel()  # This has an effect only if the client has disconnected.
             if isinstance(batch := inspection.result(), BatchRefusal):
                 return batch
             data = data._replace(records=batch)

@@ -1,4 +1,4 @@
-"""The released names of the request handlers for metadata, offsets and topics."""
+"""Re-exports the metadata, offset and topic request handlers, so that their released import paths keep working."""
 
 from raftlog.kafka.metadata_requests import metadata
 from raftlog.kafka.offset_requests import EARLIEST, LATEST, list_offsets, offset_for_leader_epoch

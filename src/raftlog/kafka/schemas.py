@@ -1,4 +1,4 @@
-"""Requests and responses by Kafka's own schemas, which kio has for every version; and refusals made from them."""
+"""Encodes and decodes messages with kio's Kafka schemas, and builds the responses to unsupported requests."""
 
 from __future__ import annotations
 
@@ -24,8 +24,14 @@ _hints = cache(get_type_hints)
 
 
 class Schema(NamedTuple):
-    """The request's type in one version, and the module with the response's types. tagged: whether it has
-    tagged fields (KIP-482), which its headers have then too; none are used, so that each list of them is one zero."""
+    """The schema of one version of a Kafka API.
+
+    Attributes:
+        request: The request class.
+        types: The module that contains the response classes.
+        tagged: Whether this version has tagged fields (KIP-482), in which case its headers have them too.
+            raftlog uses none, so it treats each header's list of them as a single zero byte.
+    """
 
     request: Any
     types: ModuleType
@@ -34,7 +40,7 @@ class Schema(NamedTuple):
 
 @lru_cache(maxsize=256)
 def schema(name: str, version: int) -> Schema:
-    """Return the schema of a request that is served."""
+    """Return the schema for a supported API and version."""
     types = import_module(f"kio.schema.{name}.v{version}.response")
     title = "".join(word.capitalize() for word in name.split("_"))
     request = getattr(import_module(f"kio.schema.{name}.v{version}.request"), f"{title}Request")
@@ -42,32 +48,39 @@ def schema(name: str, version: int) -> Schema:
 
 
 def make(kind: type, **values: Any) -> Any:
-    """Build a response's part from those values that its version has fields for."""
+    """Build part of a response, ignoring the values for which this version has no field."""
     has = kind.__dataclass_fields__  # type: ignore[attr-defined]
     return kind(**{name: value for name, value in values.items() if name in has})
 
 
 def parse(kind: Any, data: bytes, at: int) -> Any:
-    """Return the request in data from at on; only for kinds without lists. Raises ProtocolError."""
+    """Parse the request that starts at position ``at``. Raises ProtocolError.
+
+    Use this only for requests without lists, because it parses in a single step.
+    """
     try:
         request, _ = entity_reader(kind)(memoryview(data), at)
-    except Exception as error:  # kio raises many kinds for one thing: this is not the request it says it is
+    except Exception as error:  # kio raises many different exception types for a malformed request.
         raise ProtocolError("a request's body does not match its header") from error
     return request
 
 
 def packed(message: Any) -> bytes:
-    """Return the bytes of a small message."""
+    """Encode a small message in a single step."""
     buffer = io.BytesIO()
     entity_writer(type(message))(buffer, message)
     return buffer.getvalue()
 
 
 async def refusal(key: int, version: int, data: bytes, at: int, turns: Turns) -> bytes:
-    """Return the response to a request that is not served: UNSUPPORTED_VERSION wherever it has room for an error.
+    """Return the response to an unsupported request, with UNSUPPORTED_VERSION in every error field.
 
-    at: where the client's id ends in data. A client that is hung up on takes that for a broken network and tries for
-    ever; this one it can print. For a key or version that Kafka itself does not have, the code alone must do.
+    If the connection were closed instead, the client would assume a network failure and retry forever. An
+    error is something that it can report. For a key or version that Kafka does not define, the response is
+    just the error code.
+
+    Args:
+        at: The position in ``data`` at which the client id ends.
     """
     try:
         request, response = load_request_schema(key, version), load_response_schema(key, version)
@@ -79,7 +92,7 @@ async def refusal(key: int, version: int, data: bytes, at: int, turns: Turns) ->
 
 
 def refused(kind: Any, asked: Any) -> Any:
-    """Build a response's part that refuses a part of a request, with what both have, such as names, taken over."""
+    """Build the part of a response that rejects ``asked``, copying the fields that both have, such as names."""
     hints = _hints(kind)
     return kind(**{field.name: _value(field, hints[field.name], asked) for field in fields(kind)})
 
@@ -103,7 +116,10 @@ def _value(field: Field[Any], hint: Any, asked: Any) -> Any:
 
 
 def _parts(asked: Any, name: str) -> tuple[Any, ...]:
-    """Return the request's parts that a response's list answers: those of its name, else the first there are."""
+    """Return the request list that corresponds to the response list ``name``.
+
+    That is the list with the same name, or else the first non-empty list.
+    """
     if not is_dataclass(asked):
         return ()
     values = {field.name: getattr(asked, field.name) for field in fields(asked)}
@@ -112,7 +128,7 @@ def _parts(asked: Any, name: str) -> tuple[Any, ...]:
 
 
 def _nothing(hint: Any) -> Any:
-    """Return the emptiest value of a field's type."""
+    """Return the empty or zero value of a field's type."""
     choices = get_args(hint)
     if choices:
         return None if NoneType in choices else ()

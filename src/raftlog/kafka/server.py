@@ -1,7 +1,8 @@
-"""Connections of Kafka clients: requests are taken as they come and answered in that order, as the protocol demands.
+"""Kafka client connections. Responses are sent in the order of the requests, as the protocol requires.
 
-A request waits in its connection's queue until it can be answered, so that a producer may have many under way.
-Other requests are taken one at a time. A client that breaks the protocol loses its connection and nothing else.
+Each request has a slot in its connection's response queue, so a producer can have many Produce requests in
+flight. Other requests are processed one at a time. A protocol error closes that client's connection and has
+no other effect.
 """
 
 from __future__ import annotations
@@ -40,11 +41,11 @@ _HEADER: Final = struct.Struct(">hhih")
 _REQUESTS_MAX: Final = 1_000
 _SWEEP_S: Final = 0.1
 _ARRIVAL_S: Final = 60.0
-"""Within which a large request must be here."""
+"""The time within which a large request must be received completely."""
 _TINY_BYTES: Final = 4 << 10
-"""Answers up to this long are counted as unread only once there are SMALL_BYTES of them."""
+"""Responses up to this size count as unread only once more than SMALL_BYTES of them are buffered."""
 _TLS_WRITE_BYTES: Final = 256 << 10
-"""A TLS transport does not count the write that fills its socket as unread, so none may be large."""
+"""The limit on one write to a TLS transport, whose buffer size omits the write that filled the socket."""
 _LOGIN_S: Final = 10.0
 _LOGIN_BYTES_MAX: Final = 4 << 10
 _LOGIN_REQUESTS_MAX: Final = 8
@@ -52,11 +53,11 @@ PRODUCE, FETCH, API_VERSIONS = 0, 1, 18
 _PRODUCES: Final = tuple(
     struct.pack(">hh", PRODUCE, version) for version in range(3, apis.APIS[PRODUCE].versions[1] + 1)
 )
-"""How the Produce requests that are served begin."""
+"""The first bytes (API key and version) of the supported Produce requests."""
 
 
 class ClientConnection(asyncio.Protocol):
-    """One client."""
+    """The connection to one client."""
 
     def __init__(self, server: KafkaServer) -> None:
         self._server, self._broker = server, server.broker
@@ -69,9 +70,9 @@ class ClientConnection(asyncio.Protocol):
         self._held = self._retired = False
         self._turns = server.broker.node.turns
         self._current: PendingResponse | None = None
-        """The request other than a Produce that is being answered."""
+        """The slot of the non-Produce request that is being processed, if any."""
         self._proposing: Iterator[ProduceStep] | None = None
-        """What is left of a Produce of several batches. No later request is taken before."""
+        """The remaining steps of a Produce that is not on the fast path. Later requests wait until they are done."""
         self._arrives_until = 0.0
         self.host = ""
         self.origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
@@ -83,15 +84,15 @@ class ClientConnection(asyncio.Protocol):
         self._login_requests = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Begin, unless there are too many."""
-        self._transport = cast(asyncio.Transport, transport)  # uvloop's own class is none of asyncio's
+        """Register the connection, and abort it if that exceeds a connection limit."""
+        # uvloop's transport class does not inherit from asyncio's.
+        self._transport = cast(asyncio.Transport, transport)
         self.host = str((transport.get_extra_info("peername") or ("",))[0])
         self._server.connections.add(self)
         if not self._backpressure.connected(self):
             self._transport.abort()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """End."""
         self._transport = None
         self._server.connections.discard(self)
         self._backpressure.disconnected(self)
@@ -99,15 +100,15 @@ class ClientConnection(asyncio.Protocol):
         self._broker.fetches.forget(self)
         if self._task is not None:
             self._task.cancel()
-        # Each of these holds a request and this connection, in a cycle.
+        # Break the reference cycles. Each of these refers to a request and back to this connection.
         self._task = self._proposing = None
         for slot in self._slots:
             slot.late = None
 
     def data_received(self, data: bytes) -> None:
-        """Take whole requests out of the stream."""
+        """Buffer the data, and process the requests that are now complete."""
         if self._transport is None or self._transport.is_closing():
-            return  # TLS still hands over what it had received before
+            return  # TLS still delivers data that it had received before the connection was closed.
         try:
             self._buffer += data
         except MemoryError:
@@ -135,12 +136,14 @@ class ClientConnection(asyncio.Protocol):
                     self._hold()
                     break
                 if self._current and not buffer.startswith(_PRODUCES, 4):
-                    self._hold()  # one at a time, as in Kafka: answers that are not built yet escape back-pressure
+                    # Process one request at a time, as Kafka does. Backpressure cannot account for responses
+                    # that have not been built yet.
+                    self._hold()
                     break
                 if self.arriving:
                     self._backpressure.arrived(self)
                 request = bytes(memoryview(buffer)[4 : 4 + length])
-                del buffer[: 4 + length]  # which moves no bytes
+                del buffer[: 4 + length]  # Deleting from the front of a bytearray copies nothing.
                 self._take(request)
         except ProtocolError as error:
             log.info("closing a client's connection: protocol error: %s", error)
@@ -149,7 +152,7 @@ class ClientConnection(asyncio.Protocol):
             self.out_of_memory()
 
     def _propose(self, steps: Iterator[ProduceStep]) -> bool:
-        """Propose batches while it is this client's turn; return whether all are proposed."""
+        """Propose batches until a step must wait or the time slice ends. Return whether all have been proposed."""
         for awaited in steps:
             if awaited is not None:
                 self._hold()
@@ -175,18 +178,18 @@ class ClientConnection(asyncio.Protocol):
         return self._unanswered < _REQUESTS_MAX and self._backpressure.admits(self)
 
     def _hold(self) -> None:
-        """Read nothing more: what is asked next waits in the client's socket."""
+        """Pause reading, so that further requests wait in the client's socket."""
         if not self._held and self._transport is not None:
             self._held = True
             self._backpressure.held += 1
             self._transport.pause_reading()
 
     def resume_writing(self) -> None:
-        """The client has read most of what it was sent."""
+        """Called by the transport when the client has read most of its buffered responses."""
         self.look_again()
 
     def look_again(self) -> None:
-        """See what the client has read by now, and go on with its requests if that is enough."""
+        """Update the client's unread bytes, and resume processing its requests if backpressure allows."""
         transport = self._transport
         if transport is None or transport.is_closing():
             return
@@ -216,7 +219,7 @@ class ClientConnection(asyncio.Protocol):
                 return
         low, high = api.versions if api is not None else (0, -1)
         if key == API_VERSIONS and version > high:
-            # As KIP-511 has it: say so in the oldest layout, which every client can read.
+            # KIP-511 specifies a version 0 response here, because every client can parse that.
             versions = b"".join(struct.pack(">hhh", k, *a.versions) for k, a in sorted(apis.APIS.items()))
             body = struct.pack(">hi", code("UNSUPPORTED_VERSION"), len(apis.APIS)) + versions
             self.fill(self._slot(), head + body)
@@ -240,7 +243,8 @@ class ClientConnection(asyncio.Protocol):
         if login.failure:
             name = (login.claimed and login.claimed.name) or "an unknown user"
             log.warning("%s at %s failed to log in: %s", name, self.host, login.failure)
-            self._login_until = time.monotonic() + _SWEEP_S  # the answer goes out first
+            # Leave time for the response to be sent before the connection is closed.
+            self._login_until = time.monotonic() + _SWEEP_S
         elif login.user is not None:
             self.user, self._login = login.user, None
             if self._is_revoked():
@@ -253,7 +257,8 @@ class ClientConnection(asyncio.Protocol):
         run, produces = read_run(version, request, at), self._broker.produces
         room = _REQUESTS_MAX - self._unanswered
         if run is None or (place := produces.admit(self.user, run, self._buffer, room)) is None:
-            self._produce_many(version, head, request, at)  # which also says why a batch is refused
+            # The general path also reports why a batch is rejected.
+            self._produce_many(version, head, request, at)
             return
         slot, (shard, partition) = self._slot(len(run.requests)), place
 
@@ -277,13 +282,18 @@ class ClientConnection(asyncio.Protocol):
         self._proposing, slot.late = produces.produce(self.user, produce, done)
 
     def _close_on_error(self, results: list[produce_fetch.Produced]) -> None:
-        """A producer with acks=0 gets no response, so only a closed connection makes it look for the leader again."""
+        """Close the connection on any error. With acks=0, nothing else makes the producer look up the leader again."""
         if any(result.error for result in results):
             log.info("closing a client's connection: a Produce request with acks=0 failed")
             self.close()
 
     def _begin(self, answer: Callable[[], Awaitable[bytes]], head: bytes, header: bytes) -> None:
-        """Answer a request in a task. head: of the response. header: of the request."""
+        """Handle a request in a new task.
+
+        Args:
+            head: The response's header, which is its correlation id.
+            header: The request's header, which contains the client id.
+        """
 
         async def run() -> None:
             CALLER.set(
@@ -311,7 +321,7 @@ class ClientConnection(asyncio.Protocol):
         return slot
 
     def fill(self, slot: PendingResponse, answer: bytes) -> None:
-        """Answer a request, and write out all answers whose turn it is."""
+        """Store a slot's response, and send all responses that are ready at the front of the queue."""
         if slot is self._current:
             self._current = None
         self._send(slot, len(answer).to_bytes(4) + answer)
@@ -320,7 +330,8 @@ class ClientConnection(asyncio.Protocol):
         if slot.answer is not None:
             return
         slot.answer = answer
-        slot.late = None  # it holds the slot: without this, each request would be a cycle for the collector
+        # The callback refers to the slot, so every request would otherwise leave a reference cycle.
+        slot.late = None
         slots = self._slots
         if self._transport is None or slots[0] is not slot:
             return
@@ -335,7 +346,7 @@ class ClientConnection(asyncio.Protocol):
         self._server.write(self, ready)
 
     def write(self, answers: list[bytes]) -> None:
-        """Send answers to the client."""
+        """Write responses to the transport, and update the count of unread bytes."""
         transport = self._transport
         if transport is not None and not transport.is_closing():
             data = b"".join(answers)
@@ -350,12 +361,12 @@ class ClientConnection(asyncio.Protocol):
                 transport.close()
 
     def retire(self) -> None:
-        """Hang up as soon as no request is left to answer."""
+        """Close the connection as soon as all its pending requests have been answered."""
         self._retired = True
         self._server.write(self, [])
 
     def sweep(self, now: float) -> None:
-        """Answer what has waited too long; go on with requests that were made to wait."""
+        """Enforce the login, arrival and request deadlines, close a revoked user's connection, and resume if paused."""
         if (now > self._login_until) if self._login else self._is_revoked():
             self.close()
         if self._held or self.unread:
@@ -372,25 +383,24 @@ class ClientConnection(asyncio.Protocol):
             slot.late()
 
     def close(self) -> None:
-        """Hang up."""
         if self._transport is not None and not self._transport.is_closing():
             self._transport.close()
 
     def abort(self) -> None:
-        """Hang up, and drop what the client has not read."""
+        """Close the connection, and discard its unread responses."""
         if self._transport is not None:
             log.warning("closing the connection of a client at %s to free memory", self.host)
             self._transport.abort()
 
     def out_of_memory(self) -> None:
-        """Give up this client, not the node: a request that stopped its node would stop each leader in turn."""
+        """Drop this client instead of stopping the node, or the same request would stop each new leader in turn."""
         self._buffer.clear()
         log.error("out of memory while handling a request")
         self.abort()
 
 
 class KafkaServer:
-    """Listens for clients."""
+    """A listener for Kafka clients."""
 
     def __init__(self, broker: KafkaBroker) -> None:
         self.broker = broker
@@ -400,7 +410,7 @@ class KafkaServer:
         self._out: dict[ClientConnection, list[bytes]] = {}
 
     def write(self, connection: ClientConnection, answers: list[bytes]) -> None:
-        """Gather answers of one turn of the event loop; each client's go out in one write."""
+        """Queue responses until the next iteration of the event loop, so that each client gets them in one write."""
         if not self._out:
             asyncio.get_running_loop().call_soon(self._flush)
         self._out.setdefault(connection, []).extend(answers)
@@ -414,7 +424,7 @@ class KafkaServer:
                 connection.out_of_memory()
 
     async def start(self) -> None:
-        """Listen. Raises ConfigError."""
+        """Start listening. Raises ConfigError."""
         credentials = self.broker.node.credentials
         context = (lambda: credentials.for_clients) if credentials else None
         self._server = await listen(self.broker.listen, lambda: ClientConnection(self), context)
@@ -430,7 +440,7 @@ class KafkaServer:
         self._timer = asyncio.get_running_loop().call_later(_SWEEP_S, self._sweep)
 
     async def close(self) -> None:
-        """Hang up on everyone."""
+        """Stop listening and close all connections."""
         if self._timer is not None:
             self._timer.cancel()
         if self._server is not None:

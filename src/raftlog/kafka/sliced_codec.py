@@ -1,7 +1,8 @@
-"""Reading requests and writing responses with kio, an element of a list at a time, so that none keeps the event loop.
+"""Decodes requests and encodes responses with kio, one list element at a time, so as not to block the event loop.
 
-kio itself reads and writes a whole message in one call, and a request of 32 MiB can list sixteen million names. Tagged
-fields are skipped and none are written: no version that is served has any that matter.
+kio itself processes an entire message in one call, and a request of 32 MiB can list sixteen million names.
+Tagged fields are skipped when reading and are never written, because no supported version has any that
+matter.
 """
 
 from __future__ import annotations
@@ -23,14 +24,19 @@ from raftlog.errors import ProtocolError
 from raftlog.turns import Turns
 
 ELEMENTS_MAX: Final = 25_000
-"""Of all lists of a request together: enough to name every partition, each under a topic of its own."""
+"""The limit on the elements of all lists in a request. It allows every partition, each under its own topic entry."""
 RESPONSE_BYTES_MAX: Final = 100 << 20
 _DURATION_MS_MAX: Final = 1 << 50
 """About 35,000 years."""
 
 
 class FieldLayout(NamedTuple):
-    """A field. element: the type of its elements if it is a list, else None. has_parts: they have fields too."""
+    """How to read and write one field.
+
+    Attributes:
+        element: The element type if the field is a list, or else None.
+        has_parts: Whether the elements are structures with fields of their own.
+    """
 
     name: str
     element: Any
@@ -64,24 +70,29 @@ def _layout(kind: Any) -> list[FieldLayout]:
 
 @cache
 def _flat_writer(kind: Any) -> Callable[..., None] | None:
-    """Return kio's writer for a part that has no list of parts, else None."""
+    """Return kio's writer for a structure that contains no list of structures, or else None."""
     return None if any(field.has_parts for field in _layout(kind)) else entity_writer(kind)
 
 
 class SlicedReader:
-    """Reads one request from data. at: where it begins. elements_max: of all its lists together."""
+    """Decodes one request from ``data``.
+
+    Args:
+        at: The position at which the request's body starts.
+        elements_max: The limit on the elements of all its lists together.
+    """
 
     def __init__(self, data: bytes, at: int, turns: Turns, elements_max: int = ELEMENTS_MAX) -> None:
         self._data, self._at, self._turns = memoryview(data), at, turns
         self._elements, self._elements_max = 0, elements_max
 
     async def read(self, kind: Any) -> Any:
-        """Return the request of a type. Raises ProtocolError."""
+        """Decode a request of the class ``kind``. Raises ProtocolError."""
         try:
             return await self._entity(kind)
         except (ProtocolError, MemoryError):
             raise
-        except Exception as error:  # kio raises many kinds for one thing
+        except Exception as error:  # kio raises many different exception types for a malformed request.
             raise ProtocolError("a request's body does not match its header") from error
 
     def _next(self, read: Callable[..., Any]) -> Any:
@@ -118,9 +129,9 @@ class SlicedReader:
 
 
 async def packed_in_turns(response: Any, turns: Turns) -> bytes:
-    """Return a response's bytes. A list of parts may be a generator, which is then run in turns too.
+    """Encode a response in time slices. A list of structures may be a generator, which then runs in slices too.
 
-    Raises ProtocolError beyond RESPONSE_BYTES_MAX.
+    Raises ProtocolError if a list exceeds RESPONSE_BYTES_MAX.
     """
     buffer = io.BytesIO()
     await _write(buffer, response, turns)

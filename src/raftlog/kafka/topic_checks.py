@@ -1,6 +1,7 @@
-"""Which topics and partitions may be created: names, limits and replica assignments. No I/O.
+"""Validates the names, limits and replica assignments of new topics and partitions. This module does no I/O.
 
-Every node stores every partition, so an assignment is only checked, and has no other effect than its length.
+Every node stores every partition, so a replica assignment is only validated. Its only effect is that its
+length sets the number of partitions.
 """
 
 from __future__ import annotations
@@ -19,9 +20,12 @@ from raftlog.store.state_machine import (
 )
 
 DEFAULT: Final = -1
-"""As a number of partitions or replicas: the broker chooses."""
+"""The partition count or replication factor that selects the broker's default."""
 INTERNAL_TOPICS: Final = (b"__consumer_offsets", b"__transaction_state")
-"""Kafka's own. raftlog keeps that state elsewhere, and an empty topic of such a name would mislead tools."""
+"""Kafka's internal topics.
+
+raftlog stores that state elsewhere, and empty topics with these names would mislead tools.
+"""
 _RESERVED: Final = (*INTERNAL_TOPICS, b"__cluster_metadata")
 INVALID_NAME: Final = AdminError(
     "INVALID_TOPIC_EXCEPTION",
@@ -41,7 +45,7 @@ def _metric_name(name: bytes) -> bytes:
 
 
 class TopicRoom:
-    """The names and the room that are left, counting what a request has claimed but not created."""
+    """Tracks the topic names and the capacity in use, including what a request has claimed but not yet created."""
 
     def __init__(self, machine: StateMachine) -> None:
         self._machine = machine
@@ -56,7 +60,7 @@ class TopicRoom:
             self._topics, self._partitions = len(topics), sum(topic.count for topic in topics.values())
 
     def name_error(self, name: bytes) -> AdminError | None:
-        """Return why a new topic cannot have a name."""
+        """Return the error that prevents creating a topic with this name, if there is one."""
         self._refresh()
         if name in self._machine.topics:
             return TOPIC_EXISTS
@@ -68,7 +72,10 @@ class TopicRoom:
         return None
 
     def claim(self, name: bytes, count: int) -> AdminError | None:
-        """Take the room for a new or existing topic to have count partitions, or return the limit that forbids it."""
+        """Claim capacity for a new or existing topic to have ``count`` partitions.
+
+        Return an error if a limit is hit.
+        """
         self._refresh()
         known = self._machine.topics.get(name)
         added = count - (known.count if known else 0)
@@ -89,7 +96,7 @@ class TopicRoom:
 
 
 def layout_error(topic: Any, nodes: Collection[int], offline: Collection[int]) -> AdminError | None:
-    """Return what is wrong with the partitions and replicas that CreateTopics asks for."""
+    """Return the error, if any, in the partitions and replicas that a CreateTopics request specifies."""
     partitions, replicas = topic.num_partitions, topic.replication_factor
     if topic.assignments:
         if (partitions, replicas) != (DEFAULT, DEFAULT):
@@ -115,7 +122,7 @@ def layout_error(topic: Any, nodes: Collection[int], offline: Collection[int]) -
 def growth_error(
     topic: Any, count: int, nodes: Collection[int], offline: Collection[int]
 ) -> AdminError | None:
-    """Return what is wrong with what CreatePartitions asks for a topic that has count partitions."""
+    """Return the error, if any, in a CreatePartitions request for a topic that now has ``count`` partitions."""
     if topic.count <= count:
         message = f"the number of partitions can only increase: the topic has {count}, got {topic.count}"
         return AdminError("INVALID_PARTITIONS", message)
@@ -131,7 +138,7 @@ def growth_error(
 def assignment_error(
     assignments: Sequence[Any], nodes: Collection[int], offline: Collection[int]
 ) -> AdminError | None:
-    """Return what is wrong with the brokers that are named for partitions."""
+    """Return the error, if any, in the brokers that a replica assignment lists."""
     for assignment in assignments:
         brokers = assignment.broker_ids
         if not brokers:

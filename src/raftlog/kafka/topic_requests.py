@@ -38,7 +38,10 @@ async def _each_topic(
     handle: Callable[[Any], Awaitable[AdminError]],
     kind: type,
 ) -> Any:
-    """Handle what is asked for each name, unless the name is repeated. Return one result of a kind for each name."""
+    """Call ``handle`` for each topic, and return one result of the class ``kind`` for each name.
+
+    A name that occurs more than once gets an error and is not handled.
+    """
     twice = repeated(name for name, _ in asked)
     errors: Mapping[str, AdminError] = {
         name: _REPEATED if name in twice else await handle(part)
@@ -51,7 +54,6 @@ async def _each_topic(
 
 
 async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Create topics."""
     admin = AdminRequest(broker, request.timeout)
     create = partial(_create_topic, admin, TopicRoom(broker.machine), validate_only=request.validate_only)
     asked = [(topic.name, topic) for topic in request.topics]
@@ -86,7 +88,7 @@ async def _create_topic(
 
 
 async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Give topics more partitions; what they hold stays where it is."""
+    """Add partitions to topics. Existing records are not moved."""
     admin = AdminRequest(broker, request.timeout)
     grow = partial(_grow_topic, admin, TopicRoom(broker.machine), validate_only=request.validate_only)
     asked = [(topic.name, topic) for topic in request.topics]
@@ -115,7 +117,6 @@ def _deletion_unsupported(broker: KafkaBroker) -> AdminError | None:
 
 
 async def delete_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Delete topics."""
     admin = AdminRequest(broker, request.timeout)
     asked = [(name, name) for name in request.topic_names]
     results = await _each_topic(admin, asked, partial(_delete_topic, admin), types.DeletableTopicResult)
@@ -135,7 +136,7 @@ async def _delete_topic(admin: AdminRequest, name: str) -> AdminError:
 
 
 async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Delete the records of partitions before an offset. If a partition is named twice, the last offset counts."""
+    """Delete each partition's records before an offset. If a partition is repeated, the last offset wins."""
     admin, turns = AdminRequest(broker, request.timeout), broker.node.turns
     offsets: dict[str, dict[int, int]] = {}
     async for topic in turns.each(request.topics):

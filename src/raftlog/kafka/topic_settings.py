@@ -1,6 +1,7 @@
-"""The requests that describe and alter settings.
+"""Handlers for the requests that describe and alter settings.
 
-A topic can choose its retention and compaction. Of the other settings, only a value that holds anyway is accepted.
+A topic can override its retention and compaction settings. Any other setting is accepted only with a value
+that raftlog satisfies anyway.
 """
 
 from __future__ import annotations
@@ -48,17 +49,20 @@ _DECIMAL: Final = re.compile(r"\+?([0-9]+\.?[0-9]*|\.[0-9]+)")
 
 
 def settings(broker: KafkaBroker) -> dict[str, str]:
-    """Return what holds for a topic without settings of its own, under Kafka's names."""
+    """Return the default value of every topic setting, by its Kafka name."""
     return {name: entry.value for name, entry in topic_defaults(broker).items()}
 
 
 def requested(
     broker: KafkaBroker, configs: Any, stored: Mapping[str, int] | None = None
 ) -> tuple[dict[str, int | None], str]:
-    """Return the changes that the configs of a request come to, and why they are refused: "" when they are not.
+    """Convert a request's configs to changes in Topic.settings.
 
     Args:
-        stored: The topic's present settings, if it exists.
+        stored: The topic's current settings, if it exists.
+
+    Returns:
+        The changes, and the reason why the configs are rejected, which is "" if they are accepted.
     """
     defaults, version = topic_defaults(broker) if configs else {}, broker.node.version
     changes: dict[str, int | None] = {}
@@ -81,7 +85,7 @@ def requested(
     if (changes.get(CLEANUP_POLICY) or 0) & POLICIES["compact"] and not version.allows(Version.COMPACTION):
         return {}, version.refusal(Version.COMPACTION)
     if changes and not version.allows(Version.DELETION):
-        # The oldest members store no settings. Those that hold anyway need not be stored.
+        # Members with the oldest version cannot store settings. Values that apply anyway need not be stored.
         return {}, version.refusal(Version.DELETION) if changes.keys() & SETTINGS.keys() else ""
     return changes, ""
 
@@ -91,7 +95,7 @@ def _words(text: str) -> set[str]:
 
 
 def _new_value(name: str, operation: int, value: str | None, stored: Mapping[str, int]) -> str:
-    """Return the text that an operation leaves. Raises ValueError."""
+    """Return a setting's value after a SET, APPEND or SUBTRACT operation. Raises ValueError."""
     if value is None:
         raise ValueError(f"{name} must not be null")
     if operation == _SET:
@@ -103,7 +107,7 @@ def _new_value(name: str, operation: int, value: str | None, stored: Mapping[str
 
 
 def _stored_value(name: str, value: str, default: ConfigEntry) -> int:
-    """Return the number that is stored for a value. Raises ValueError."""
+    """Validate a value, and return the integer that is stored for it. Raises ValueError."""
     if name == CLEANUP_POLICY:
         if bits := POLICIES.get(",".join(sorted(_words(value)))):
             return bits
@@ -135,7 +139,7 @@ def _invalid(message: str) -> AdminError:
 
 
 async def _resource_error(admin: AdminRequest, resource: Any, operation: Operation) -> AdminError | None:
-    """Return why a resource cannot be used. If it can, and it is a topic, this node is up to date afterwards."""
+    """Return the error that prevents access to a resource. For a topic, also wait for this node to catch up."""
     name, own = resource.resource_name, admin.broker.node.config.node_id
     if resource.resource_type == _BROKER:
         if not CALLER.get().user.cluster.allows(operation):
@@ -157,18 +161,18 @@ async def _resource_error(admin: AdminRequest, resource: Any, operation: Operati
 
 
 def _for_any_broker(error: AdminError) -> AdminError:
-    """Clients send these requests to any broker, so they do not expect NOT_CONTROLLER."""
+    """Replace NOT_CONTROLLER, which clients do not expect because they may send these requests to any broker."""
     return error._replace(name="REQUEST_TIMED_OUT") if error == NO_LEADER else error
 
 
 async def alter_configs(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Replace the settings of topics: those that are not named go back to their defaults."""
+    """Replace the settings of topics. Settings that the request omits are reset to their defaults."""
     responses = await _alter_all(broker, request, types, replace=True)
     return make(types.AlterConfigsResponse, throttle_time=NO_THROTTLE, responses=responses)
 
 
 async def incremental_alter_configs(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Change some settings of topics."""
+    """Change the given settings of topics, and keep the others."""
     responses = await _alter_all(broker, request, types, replace=False)
     return make(types.IncrementalAlterConfigsResponse, throttle_time=NO_THROTTLE, responses=responses)
 
@@ -239,7 +243,8 @@ async def describe_configs(broker: KafkaBroker, request: Any, types: ModuleType)
     def describe(resource: Any, error: AdminError | None) -> Any:
         entries: Mapping[str, ConfigEntry] = {}
         if error is None and resource.resource_type == _BROKER:
-            entries = own if resource.resource_name else {}  # no name: the defaults that were set at run time
+            # An empty name requests the dynamic cluster-wide defaults, of which raftlog has none.
+            entries = own if resource.resource_name else {}
         elif error is None:
             topic = broker.machine.topics.get(resource.resource_name.encode())
             entries, error = (topic_entries(defaults, topic.settings), None) if topic else ({}, NO_TOPIC)

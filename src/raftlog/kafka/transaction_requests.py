@@ -1,6 +1,7 @@
-"""Requests about producers and their transactions, one function each.
+"""Handlers for the requests about producer ids and transactions.
 
-A valid request proposes its command without waiting, so those of one connection reach the log in their order.
+A valid request proposes its command without awaiting anything first, so the requests of one connection reach
+the log in order.
 """
 
 from __future__ import annotations
@@ -24,9 +25,10 @@ _NOBODY: Final = ProducerEpoch(-1, -1)
 
 
 async def init_producer_id(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Give a producer an id and an epoch. With a transactional id, fence its last holder and abort what that left open.
+    """Assign a producer id and epoch.
 
-    A new id is 62 random bits, which need no agreement.
+    With a transactional id, this also fences the previous holder and aborts its open transaction. A new
+    producer id is 62 random bits, so allocating one needs no consensus.
     """
     name, holder = request.transactional_id, ProducerEpoch(secrets.randbits(62), 0)
     known = _producer(request) if hasattr(request, "producer_id") else _NOBODY
@@ -65,7 +67,7 @@ def _timeout_ms(request: Any) -> int:
 
 
 async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Include partitions in a transaction: all that are asked for, or none. Even an empty list begins one."""
+    """Add either all or none of the requested partitions to a transaction. Even an empty list begins one."""
     name = request.v3_and_below_transactional_id
     who = ProducerEpoch(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch)
     denied = broker.transactions.refusal(CALLER.get().user, name.encode())
@@ -105,7 +107,7 @@ async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: Module
 
 
 async def add_offsets_to_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Include a group in a transaction."""
+    """Add a consumer group to a transaction."""
     name, group = request.transactional_id, request.group_id
     denied = broker.transactions.refusal(CALLER.get().user, name.encode()) or group_denied("read", group)
     error = denied or _invalid_name(name)
@@ -118,7 +120,7 @@ async def add_offsets_to_txn(broker: KafkaBroker, request: Any, types: ModuleTyp
 
 
 async def txn_offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Take a group's offsets, which count once the transaction commits."""
+    """Add a group's offsets to a transaction. They take effect when the transaction commits."""
     name = request.transactional_id
     error = _refusal(broker, name)
     offsets, errors = ({}, {}) if error else offsets_to_commit(broker, request)
@@ -149,7 +151,7 @@ async def _commit_offsets(broker: KafkaBroker, request: Any, offsets: dict[Place
     generation, member = getattr(request, "generation_id", NO_GENERATION), getattr(request, "member_id", "")
     consumer = generation, member, getattr(request, "group_instance_id", None)
     if _consumer_refusal(broker.groups.stored(group), *consumer):
-        # Clients take these errors as final, so they must come from an up-to-date state.
+        # Clients treat these errors as fatal, so they must be based on up-to-date state.
         refused = (
             await broker.groups.fresh()
             or broker.machine.transactions.offsets_refusal(name, who, group)
@@ -162,7 +164,10 @@ async def _commit_offsets(broker: KafkaBroker, request: Any, offsets: dict[Place
 
 
 def _consumer_refusal(group: Group | None, generation: int, member: str, instance: str | None) -> str:
-    """Return why the consumer that a producer names may not commit (KIP-447); "" if it may, or if none is named."""
+    """Return the error that prevents the consumer named in a TxnOffsetCommit from committing (KIP-447).
+
+    The result is "" if the consumer may commit, or if the request names no consumer.
+    """
     if generation < 0 and (group is None or not group.members or (not member and instance is None)):
         return ""
     if group is None:
@@ -174,10 +179,10 @@ def _consumer_refusal(group: Group | None, generation: int, member: str, instanc
 
 
 async def end_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Commit or abort a transaction; its markers are written before the answer.
+    """Commit or abort a transaction. Its markers are written before the response is sent.
 
-    Raises ProtocolError, which closes the connection, if the request may be one of an earlier transaction. A client
-    that does mean this one sends it again on a new connection.
+    Raises ProtocolError, which closes the connection, if the request may belong to an earlier transaction. A
+    client that means the current transaction then resends the request on a new connection.
     """
     name, origin = request.transactional_id, CALLER.get().origin
     error = _refusal(broker, name)
@@ -204,6 +209,6 @@ def _producer(request: Any) -> ProducerEpoch:
 
 
 def _in_version(error: str, request: Any, fenced_from: int = 2) -> str:
-    """Return an error under the name that it has in a request's version (KIP-588)."""
+    """Replace INVALID_PRODUCER_EPOCH with PRODUCER_FENCED in request versions from ``fenced_from`` on (KIP-588)."""
     is_renamed = error == "INVALID_PRODUCER_EPOCH" and request.__version__ >= fenced_from
     return "PRODUCER_FENCED" if is_renamed else error

@@ -1,6 +1,6 @@
-"""Transactions on this node: their commands go to the log while it leads, and its clock times them out.
+"""The transaction coordinator. On the leader, it proposes transaction commands and expires transactions.
 
-It remembers nothing, so a new leader has nothing to load: store/transactions.py decides.
+It holds no transaction state, so a new leader has nothing to load. store/transactions.py makes all decisions.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ log = logging.getLogger("raftlog")
 _EXPIRY_S: Final = 0.5
 _RESEND_S: Final = 0.02
 _ARRIVAL_S: Final = 0.02
-"""For the EndTxn of a client that has just found this node to be the coordinator."""
+"""How long ``drain()`` waits for the EndTxn of a client that has just found this node to be the coordinator."""
 _DRAIN_S: Final = 1.0
 _NO_CONNECTION: Final = -1
 """A token that no connection has."""
@@ -40,11 +40,11 @@ class ProducerConnection(Protocol):
     origin: Origin
 
     def retire(self) -> None:
-        """Hang up as soon as no request is left to answer."""
+        """Close the connection as soon as all its pending requests have been answered."""
 
 
 def now_ms() -> int:
-    """Return the time for a command."""
+    """Return the wall-clock time to put into a command."""
     return int(time.time() * 1000)
 
 
@@ -56,7 +56,10 @@ class TransactionService:
         self.unavailable = (
             "raftlog supports transactions only with shards = 1" if len(node.shards) > 1 else ""
         )
-        """Why there are none in this cluster: one entry ends a transaction, so its partitions must share a log."""
+        """Why this cluster does not support transactions, or "" if it does.
+
+        A single entry ends a transaction, so all of its partitions must be in the same shard.
+        """
         self.listeners: list[Iterable[ProducerConnection]] = []
         """The open connections of each listener."""
         self.retired: set[Origin] = set()
@@ -69,7 +72,7 @@ class TransactionService:
         self._ready_loop.on_applied.append(self._applied)
 
     def refusal(self, user: User, name: bytes) -> str:
-        """Return why a user cannot use a transactional id now, "" when they can."""
+        """Return the error that prevents a user from using a transactional id now, or "" if there is none."""
         if self.unavailable or not user.transactional_ids.allows("write", name):
             return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
         if refusal := self._node.version.refusal(Version.TRANSACTIONS):
@@ -78,11 +81,11 @@ class TransactionService:
         return ""
 
     async def write(self, command: bytes) -> Outcome:
-        """Put a command into the log; return its outcome, with errors as clients expect them of a coordinator."""
+        """Commit a command, and return its outcome with the errors that clients expect from a coordinator."""
         return _for_clients(await self._ready_loop.commit(command))
 
     async def end(self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool) -> Outcome:
-        """Commit or abort a transaction, even if this node loses leadership meanwhile: kafkajs asks only once."""
+        """Commit or abort a transaction, even if this node loses leadership meanwhile, since kafkajs does not retry."""
         is_responsible = self._leadership.led_recently
         self._ending += 1
         try:
@@ -96,7 +99,7 @@ class TransactionService:
         return _for_clients(outcome)
 
     async def drain(self) -> None:
-        """Before this node stops, answer the EndTxn requests that are here or on their way."""
+        """Before this node stops, wait briefly for the EndTxn requests that are pending or about to arrive."""
         if self._ending or self._machine.transactions.open():
             await asyncio.sleep(_ARRIVAL_S)
             await comes_true(lambda: not self._ending, _DRAIN_S)
@@ -104,7 +107,7 @@ class TransactionService:
     async def _end_at_next_leader(
         self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool
     ) -> Outcome:
-        """Forward the command until an up-to-date read shows its outcome."""
+        """Forward the command to the new leader repeatedly, until a linearizable read shows its outcome."""
         deadline = time.monotonic() + self._leadership.wait_s
         while time.monotonic() < deadline and await self._leadership.confirm():
             found = self._machine.transactions.to_end(name, who, origin, commit=commit)
@@ -117,12 +120,15 @@ class TransactionService:
         return UNKNOWN
 
     def _elected(self) -> None:
-        """Close connections before any client can learn that this node is the coordinator."""
+        """Retire connections before any client can learn that this node is the coordinator."""
         self.retired = set()
         self._retire_connections()
 
     def _applied(self) -> None:
-        """Check once more when the first entry of a term is applied: the entries before it may begin transactions."""
+        """Retire connections again when this leader applies its term's first entry.
+
+        The entries before that one may have begun more transactions.
+        """
         ready_loop = self._ready_loop
         if ready_loop.applied_term != self._term:
             self._term = ready_loop.applied_term
@@ -132,8 +138,8 @@ class TransactionService:
     def _retire_connections(self) -> None:
         """Close the connections that cannot end the transactions that this leader has inherited.
 
-        Clients keep connections to followers. An EndTxn on one of them would be refused, and kafkajs does not resend
-        it; but it does replace a connection that was closed beforehand.
+        Clients keep connections to followers open. An EndTxn on such a connection would be rejected as stale,
+        and kafkajs does not resend it. It does, however, replace a connection that was closed beforehand.
         """
         inherited = self._machine.transactions.open()
         newest = max((one.index for one in inherited), default=0)
@@ -144,7 +150,7 @@ class TransactionService:
                 connection.retire()
 
     def tick(self) -> None:
-        """Abort what has timed out; called several times a second."""
+        """Expire timed-out transactions and unused ids. This is called several times a second."""
         self._leadership.tick()
         shard = self._node.controller
         if shard.core.leads and time.monotonic() >= self._next_expiry:
