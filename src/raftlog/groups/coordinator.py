@@ -1,4 +1,4 @@
-"""The coordinator: all groups that have members, while this node leads."""
+"""The group coordinator, which manages all consumer groups that have members while this node is the leader."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from raftlog.store.consumer_groups import Group, Member
 
 
 class GroupView(NamedTuple):
-    """A group as clients see it. During a rebalance, its members are not yet those in the log."""
+    """A group as clients see it. During a rebalance, ``members`` can differ from the members in the log."""
 
     group: Group
     phase: Phase
@@ -20,7 +20,11 @@ class GroupView(NamedTuple):
 
 
 class Coordinator:
-    """Groups by name. groups: what the log says of them. Every method may leave decisions; take() gives them."""
+    """Dispatches events to the groups by name. Any method may queue decisions, which ``take()`` returns.
+
+    Args:
+        groups: Returns the replicated state of all groups.
+    """
 
     def __init__(self, groups: Callable[[], dict[str, Group]], clock: Clock, now: float) -> None:
         self._stored, self._clock = groups, clock
@@ -31,12 +35,12 @@ class Coordinator:
                 self.active[name] = Rebalance(name, group, clock, now)
 
     def take(self) -> list[Decision]:
-        """Return what has been decided since the last call."""
+        """Return and clear the queued decisions."""
         decisions, self._decisions = self._decisions, []
         return decisions
 
     def handle(self, name: str, event: Event, ticket: object, now: float) -> None:
-        """Take an event of a group. ticket: comes back with the answer."""
+        """Handle an event for a group. ``ticket`` is an opaque value that is returned with the answer."""
         group = self.active.get(name)
         if group is None:
             stored = self._stored().get(name)
@@ -61,29 +65,29 @@ class Coordinator:
         return sorted(self._stored().keys() | self.active.keys())
 
     def drop_if_empty(self, name: str) -> None:
-        """Forget the member IDs that an empty group has given out, because the group is being deleted."""
+        """Forget the member IDs that an empty group has issued, because the group is being deleted."""
         if name in self.active and self.active[name].phase == Phase.EMPTY:
             del self.active[name]
 
     def stored(self, name: str, outcome: Outcome, now: float) -> None:
-        """A proposed command has been applied, or never will be for all that is known."""
+        """Handle the outcome of a group's proposed command, which was applied or has failed as far as is known."""
         group = self.active[name]
         group.stored(outcome, self._stored().get(name), now)
         self._gather(group)
 
     def gone(self, name: str, ticket: object, now: float) -> None:
-        """The client that waited with this ticket has hung up."""
+        """Handle the disconnection of the client that was waiting with this ticket."""
         if name in self.active:
             self.active[name].gone(ticket, now)
 
     def tick(self, now: float) -> None:
-        """Let time pass."""
+        """Check the timeouts of all active groups."""
         for group in list(self.active.values()):
             group.tick(now)
             self._gather(group)
 
     def resign(self) -> None:
-        """This node leads no longer: send everyone who waits to the next coordinator."""
+        """Answer all waiting requests with NOT_COORDINATOR, because this node is no longer the leader."""
         for group in self.active.values():
             group.give_up()
             self._decisions += group.decisions

@@ -1,4 +1,4 @@
-"""What a group's coordinator is told and what it decides. Errors are Kafka's names, "" for none."""
+"""The group coordinator's input events and output decisions. An error is a Kafka error name, or "" for none."""
 
 from __future__ import annotations
 
@@ -9,11 +9,13 @@ from raftlog.store.consumer_groups import Member
 
 @dataclass(frozen=True, slots=True)
 class Join:
-    """A consumer wants to be a member.
+    """A JoinGroup request.
 
-    member: as it describes itself; its id is "" when it has none yet. new_id: the id it is given then. comes_again:
-    whether it is to come again with that id before it counts (KIP-394), so that one whose answer is lost leaves no
-    member behind.
+    Attributes:
+        member: The consumer's description of itself. Its id is "" if it has none yet.
+        new_id: The id to assign if the member has none.
+        comes_again: Whether the consumer must repeat the request with its new id before it becomes a member
+            (KIP-394). A lost response then leaves no orphaned member behind.
     """
 
     member: Member
@@ -24,7 +26,7 @@ class Join:
 
 @dataclass(frozen=True, slots=True)
 class Sync:
-    """A member asks for its partitions; the group's leader also says everyone's."""
+    """A SyncGroup request, in which a member asks for its assignment. The group leader also sends all assignments."""
 
     member: str
     instance: str | None
@@ -34,7 +36,7 @@ class Sync:
 
 @dataclass(frozen=True, slots=True)
 class Heartbeat:
-    """A member is alive. commits: whether it says so with offsets to commit."""
+    """A sign that a member is alive. ``commits`` is set if it comes from an offset commit instead of a Heartbeat."""
 
     member: str
     instance: str | None
@@ -44,7 +46,7 @@ class Heartbeat:
 
 @dataclass(frozen=True, slots=True)
 class Leave:
-    """A member goes. A static one may be named by its instance alone."""
+    """A LeaveGroup request. A static member may be identified by its instance id alone."""
 
     member: str
     instance: str | None
@@ -55,7 +57,7 @@ Event = Join | Sync | Heartbeat | Leave
 
 @dataclass(frozen=True, slots=True)
 class Reply:
-    """How an event is answered. members: everyone with its metadata, for the one that assigns partitions."""
+    """The reply to an event. ``members`` lists all members with their metadata, and is only for the group leader."""
 
     error: str = ""
     generation: int = -1
@@ -68,7 +70,7 @@ class Reply:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """Answer an event. ticket: what came with it."""
+    """The decision to reply to an event. ``ticket`` is the value that was passed in with the event."""
 
     ticket: object
     reply: Reply
@@ -76,7 +78,7 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class Propose:
-    """Put a command into the log, and tell the coordinator with stored() how that ended."""
+    """The decision to propose a command. Its outcome must be reported to the coordinator with ``stored()``."""
 
     group: str
     command: bytes

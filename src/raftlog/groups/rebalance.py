@@ -1,13 +1,15 @@
-"""One group on the coordinator: members come, go and fall silent, and each such change is a new generation.
+"""The rebalance state machine of one consumer group. Each change of its members starts a new generation.
 
-    EMPTY ──join──▶ JOINING ──all are here, or time is up──▶ SYNCING ──the leader assigned──▶ STABLE
-                       ▲  └─nobody is left─▶ EMPTY              │                               │
-                       └───────── a member comes, goes, falls silent or has changed ◀───────────┘
+    EMPTY ──join──▶ JOINING ──all have joined, or timeout──▶ SYNCING ──the leader assigns──▶ STABLE
+                     ▲  └─no members are left─▶ EMPTY           │                              │
+                     └─────── a member joins, leaves, expires or changes its protocols ◀───────┘
 
-What it decides is in force once the log has it: while such a command is under way the group takes nothing that could
-change it, and answers afterwards. A new coordinator goes on from what the log says, and members notice nothing but
-a new address. Sources: Kafka's documentation of the consumer rebalance protocol; KIP-345 (static members), KIP-394
-(ids before membership), KIP-429 (cooperative rebalancing, which needs no more of a coordinator than this).
+A decision takes effect once it is committed to the log. While such a command is in flight, the group queues
+every event that could change it, and handles those afterwards. A new coordinator continues from the
+replicated state, so members notice only that its address has changed.
+
+Sources: Kafka's documentation of the consumer rebalance protocol; KIP-345 (static members); KIP-394 (member
+ids before joining); KIP-429 (cooperative rebalancing, which needs nothing more from a coordinator).
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from raftlog.store.consumer_groups import Group, Member
 
 
 class Phase(Enum):
-    """Where a group is. The values are the names that Kafka's tools print."""
+    """The state of a group. The values are the names that Kafka's tools print."""
 
     EMPTY = "Empty"
     JOINING = "PreparingRebalance"
@@ -42,30 +44,45 @@ _REBALANCING: Final = Reply("REBALANCE_IN_PROGRESS")
 
 @dataclass(slots=True)
 class _Seat:
-    """A member as the coordinator sees it. silent_at: when it counts as dead, in monotonic seconds; never while it
-    waits for an answer. joining, syncing: the tickets of what it waits for."""
+    """The coordinator's record of one member.
+
+    Attributes:
+        silent_at: The coordinator's time at which the member's session expires. It does not expire while the
+            member is waiting for a response.
+        joining: The ticket of its pending JoinGroup request, if any.
+        syncing: The ticket of its pending SyncGroup request, if any.
+    """
 
     member: Member
     silent_at: float
     joining: object = None
     syncing: object = None
     owes_sync: bool = False
-    """Whether it has yet to ask for its assignment in this generation."""
+    """Whether the member has yet to send SyncGroup in this generation."""
 
     def renew(self, now: float) -> None:
         self.silent_at = now + self.member.session_ms / 1000
 
 
 class Clock(NamedTuple):
-    """initial_delay_s: how long an empty group waits for more members after each that joins. epoch_s: what the
-    calendar said, in seconds since 1970, when the coordinator's own time was 0."""
+    """The coordinator's time parameters.
+
+    Attributes:
+        initial_delay_s: How long an empty group waits for more members after each join.
+        epoch_s: The Unix time at which the coordinator's own clock was 0.
+    """
 
     initial_delay_s: float
     epoch_s: float
 
 
 class Rebalance:
-    """One group. stored: what the log says of it, None for nothing. now: the coordinator's own time, in seconds."""
+    """The state machine of one group.
+
+    Args:
+        stored: The group's replicated state, or None if it is not in the log.
+        now: The coordinator's time, in seconds.
+    """
 
     def __init__(self, name: str, stored: Group | None, clock: Clock, now: float) -> None:
         self.name = name
@@ -73,7 +90,7 @@ class Rebalance:
         self._clock = clock
         self._waiting: deque[tuple[Event, object]] = deque()
         self._then: Callable[[float], None] | None = None
-        """What follows once the command under way is in the log; None while there is none."""
+        """The continuation to run once the command in flight is applied, or None if no command is in flight."""
         self._load(stored, now)
 
     def _load(self, stored: Group | None, now: float) -> None:
@@ -82,7 +99,7 @@ class Rebalance:
         for seat in self._seats.values():
             seat.renew(now)
         self._promised: dict[str, float] = {}
-        """Ids that were given out to consumers who have yet to come again with them, and until when they hold."""
+        """The ids issued to consumers that have not yet rejoined with them (KIP-394), and when each id expires."""
         self._not_before = 0.0
         self._until = now + self._patience_s()
         self.phase = Phase.EMPTY
@@ -91,23 +108,23 @@ class Rebalance:
 
     @property
     def idle(self) -> bool:
-        """Whether there is nothing here that the log does not know."""
+        """Whether the group is empty and has no state beyond what is in the log."""
         return self.phase == Phase.EMPTY and not (self._then or self._promised or self._waiting)
 
     @property
     def reported_phase(self) -> Phase:
-        """The phase that clients see. A group is empty once its last member has left, before the log has that."""
+        """The phase that clients see. A group is empty as soon as its last member leaves, even before that commits."""
         return Phase.EMPTY if self._then and not self._seats else self.phase
 
     @property
     def members(self) -> list[Member]:
-        """Everyone who is a member, or will be when the rebalance ends."""
+        """The current members, including those that become members when the rebalance ends."""
         return [seat.member for seat in self._seats.values()]
 
     # --- events -------------------------------------------------------------------------------------------
 
     def handle(self, event: Event, ticket: object, now: float) -> None:
-        """Take an event; its answer may come later."""
+        """Handle an event. Its answer may be deferred."""
         if isinstance(event, Heartbeat):
             self._answer(ticket, self._heartbeat(event, now))
         elif self._then is not None:
@@ -120,7 +137,7 @@ class Rebalance:
             self._leave(event, ticket, now)
 
     def stored(self, outcome: Outcome, group: Group | None, now: float) -> None:
-        """The command under way is in the log, or is not. group: what the log says now."""
+        """Continue after the command in flight was applied or has failed. ``group`` is the current replicated state."""
         then, self._then = self._then, None
         if outcome.error or group is None or then is None:
             self.give_up()
@@ -132,14 +149,14 @@ class Rebalance:
             self.handle(*self._waiting.popleft(), now)
 
     def give_up(self) -> None:
-        """Send everyone who waits to look for the coordinator again."""
+        """Answer all waiting requests with NOT_COORDINATOR, so that their clients look up the coordinator again."""
         for seat in self._seats.values():
             self._release(seat, _MOVED)
         while self._waiting:
             self._answer(self._waiting.popleft()[1], _MOVED)
 
     def gone(self, ticket: object, now: float) -> None:
-        """The connection that waited for an answer is closed: its member must be heard from again, or is dead."""
+        """Drop the waiting request of a closed connection. Its member expires unless it is heard from again."""
         self._waiting = deque(
             pair for pair in self._waiting if pair[1] != ticket or isinstance(pair[0], Leave)
         )
@@ -149,7 +166,7 @@ class Rebalance:
                 seat.renew(now)
 
     def tick(self, now: float) -> None:
-        """Look who is silent, and whether a rebalance has waited long enough."""
+        """Remove the members whose session has expired, and enforce the rebalance timeout."""
         if self._then is not None:
             return
         for key in [key for key, until in self._promised.items() if until <= now]:
@@ -191,7 +208,7 @@ class Rebalance:
             self._take_seat(replace(join, member=replace(member, id=join.new_id)), ticket, now)
 
     def _speaks(self, join: Join) -> bool:
-        """Whether a consumer has a protocol in common with all members, its own earlier self included."""
+        """Return whether the joining consumer shares a protocol with all current members, which may include itself."""
         if not join.protocol_type or (self._seats and join.protocol_type != self.group.protocol_type):
             return False
         return bool(_common([join.member, *self.members]))
@@ -215,14 +232,15 @@ class Rebalance:
         self._release(seat, _REBALANCING)
         seat.renew(now)
         if same and (self.phase == Phase.SYNCING or (self.phase == Phase.STABLE and not leads)):
-            self._answer(ticket, self._joined(seat.member))  # its answer was lost
+            # The member is retrying because the response was lost.
+            self._answer(ticket, self._joined(seat.member))
             return
         seat.member = replace(join.member, instance=seat.member.instance, assignment=seat.member.assignment)
         seat.joining = ticket
         self._changed(now)
 
     def _take_over(self, old: str, member: Member, ticket: object, now: float) -> None:
-        """A static member was started again: it is the same member, and whoever had its place is fenced."""
+        """Let a restarted static member replace its previous member id, which is fenced."""
         seat = self._seats[old]
         self._release(seat, Reply("FENCED_INSTANCE_ID", member=old))
         if self.phase == Phase.STABLE and self._assignment_fits(seat.member, member):
@@ -230,7 +248,8 @@ class Rebalance:
 
             def taken(now: float) -> None:
                 self._put(old, member, now)
-                # The old leader's name, so that a leader does not assign anew in a group that is stable.
+                # Report the previous leader id, so that a restarted group leader does not compute a new
+                # assignment for a stable group.
                 self._answer(ticket, replace(self._joined(member), leader=leader, members=()))
 
             self._write(consumer_groups.replace_member(self.name, self.group.generation, old, member), taken)
@@ -249,7 +268,7 @@ class Rebalance:
         return protocol == self.group.protocol and same_topics
 
     def _put(self, old: str, member: Member, now: float) -> None:
-        """Give a seat to a member's new self, in the old one's place."""
+        """Replace the seat of the member id ``old`` with one for ``member``, keeping its position and assignment."""
         assignment = self._seats[old].member.assignment
         taken = _Seat(replace(member, assignment=assignment), inf)
         taken.renew(now)
@@ -258,10 +277,10 @@ class Rebalance:
             for key, seat in self._seats.items()
         }
 
-    # --- one generation after the other -------------------------------------------------------------------
+    # --- generations --------------------------------------------------------------------------------------
 
     def _changed(self, now: float) -> None:
-        """The members are not those of the generation in force: another one is due."""
+        """Start or continue a rebalance, because the members differ from those of the current generation."""
         if self.phase in (Phase.SYNCING, Phase.STABLE):
             self._rebalance(now)
         self._maybe_begin(now)
@@ -279,7 +298,7 @@ class Rebalance:
         return max((seat.member.rebalance_ms for seat in self._seats.values()), default=0) / 1000
 
     def _maybe_begin(self, now: float) -> None:
-        """Begin a generation once everyone has joined, or without those that have not when time is up."""
+        """Begin a generation once all members have joined. On timeout, drop the dynamic members that have not."""
         if self.phase != Phase.JOINING or now < self._not_before:
             return
         missing = [key for key, seat in self._seats.items() if seat.joining is None]
@@ -290,7 +309,7 @@ class Rebalance:
                 del self._seats[key]
         here = [key for key, seat in self._seats.items() if seat.joining is not None]
         if self._seats and not here:
-            return  # static members alone, all away: until they come or are dead, nothing changes
+            return  # Only absent static members are left. Wait until they rejoin or their sessions expire.
         self._begin(here, now)
 
     def _begin(self, here: list[str], now: float) -> None:
@@ -347,14 +366,15 @@ class Rebalance:
             self._release(seat, Reply(assignment=seat.member.assignment))
             seat.renew(now)
 
-    # --- being there --------------------------------------------------------------------------------------
+    # --- heartbeats and leaving ---------------------------------------------------------------------------
 
     def _heartbeat(self, beat: Heartbeat, now: float) -> Reply:
         refused = self._refusal(beat.member, beat.instance, beat.generation)
         if refused is not None:
             return refused
         self._seats[beat.member].renew(now)
-        # While others join, what was read may still be committed; the log refuses it once the next generation began.
+        # During the join phase, members may still commit what they have consumed. The state machine rejects
+        # the commit once the next generation has begun.
         refused_in = Phase.SYNCING if beat.commits else Phase.JOINING
         return _REBALANCING if self.phase == refused_in else Reply()
 
@@ -371,16 +391,16 @@ class Rebalance:
             self._release(self._seats.pop(key), _UNKNOWN)
             self._changed(now)
 
-    # --- small things -------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------
 
     def _holder(self, instance: str | None) -> str | None:
-        """Return the id of the static member of that name."""
+        """Return the member id of the static member with this instance id, or None."""
         if instance is None:
             return None
         return next((key for key, seat in self._seats.items() if seat.member.instance == instance), None)
 
     def _refusal(self, member: str, instance: str | None, generation: int | None = None) -> Reply | None:
-        """Return why a consumer is not the member it says it is."""
+        """Return the error reply if the member id, instance id or generation is not current, or else None."""
         holder = self._holder(instance)
         if holder is not None and holder != member:
             return Reply("FENCED_INSTANCE_ID")
@@ -398,7 +418,7 @@ class Rebalance:
         self.decisions.append(Answer(ticket, reply))
 
     def _release(self, seat: _Seat, reply: Reply) -> None:
-        """Answer what a member waits for."""
+        """Answer a member's pending JoinGroup or SyncGroup request."""
         for ticket in (seat.joining, seat.syncing):
             if ticket is not None:
                 self._answer(ticket, reply)
@@ -410,12 +430,12 @@ class Rebalance:
 
 
 def _common(members: list[Member]) -> set[str]:
-    """Return the names of the protocols that all of one or more members speak."""
+    """Return the names of the protocols that all members support. There must be at least one member."""
     return set.intersection(*({name for name, _ in member.protocols} for member in members))
 
 
 def _elected(members: list[Member]) -> str:
-    """Return the protocol that everyone speaks and most like best; of equals the one that was named first."""
+    """Return the common protocol that the most members prefer. A tie goes to the earliest member's choice."""
     if not members:
         return ""
     common = _common(members)
