@@ -1,21 +1,26 @@
-"""The admin port.
+"""The admin API.
 
-    GET  /health                     200 while this node serves and hears every shard's leader, else 503
-    GET  /status                     everything, as JSON; ?registers=1 adds their checksum, which reads them all
-    GET  /metrics                    for Prometheus
-    POST /members/ID                 {"kafka","peer","admin"[,"learner"]}: add a node (on the leader)
-    DELETE /members/ID               remove a node (on the leader)
-    POST /replace/ID                 take a member's new, empty data folder in place of the one it lost (on the leader)
-    POST /transfer/ID                transfer leadership, that of shard 0, to a node
-    POST /snapshot                   take a snapshot of every shard now
-    GET  /kv/KEY                     a register, linearizable on any node (thesis §6.4)
-    PUT  /kv/KEY                     write it, on the leader; ?expect=V or ?expect_absent=1 compares first
-    (412 if not so)
+    GET    /health        200 if this node is running and knows a leader for every shard, otherwise 503.
+    GET    /status        The node's state as JSON. ?registers=1 adds a checksum, which reads all registers.
+    GET    /metrics       Metrics for Prometheus.
+    POST   /members/ID    Add a node (leader only). The body is {"kafka","peer","admin"[,"learner"]}.
+    DELETE /members/ID    Remove a node (leader only).
+    POST   /replace/ID    Accept a member's new, empty data directory in place of its lost one (leader only).
+    POST   /transfer/ID   Transfer the leadership of shard 0 to a node (leader only).
+    POST   /snapshot      Take a snapshot of every shard now.
+    GET    /kv/KEY        Read a register. The read is linearizable on any node (thesis §6.4).
+    PUT    /kv/KEY        Write a register (leader only). Add ?expect=V or ?expect_absent=1 to compare and set.
 
-With [security] it is HTTPS, and all but /health needs a user's password (HTTP Basic, else 401) and ACL (else 403).
+With [security], the port uses HTTPS. Every route except /health then requires a user's password (HTTP Basic,
+otherwise 401) and the matching permission (otherwise 403).
 
-Outcomes of writes: 200 done; 412 compared and not so; 421 not the leader and 429 too much at once: certainly
-not done; 504 unknown: it may be done yet.
+The status of a write tells whether it took effect:
+
+    200   It took effect.
+    412   It had no effect, because the comparison failed.
+    421   It had no effect, because this node is not the leader.
+    429   It had no effect, because too many requests are waiting.
+    504   The outcome is unknown. It may still take effect.
 """
 
 from __future__ import annotations
@@ -49,7 +54,7 @@ _NEEDS: Final[dict[tuple[str, str], Operation]] = {
     ("GET", "kv"): "read",
     ("PUT", "kv"): "write",
 }
-"""The operation on the cluster that a route needs; all others need alter."""
+"""The cluster permission that each route requires. All other routes, except /health, require "alter"."""
 _STATUS: Final = {
     "NOT_LEADER_OR_FOLLOWER": 421,
     "THROTTLING_QUOTA_EXCEEDED": 429,
@@ -59,7 +64,7 @@ _STATUS: Final = {
 
 
 class AdminApi:
-    """Answers the admin port's requests. timeout_s: how long a write or a linearizable read may take."""
+    """Handles the requests to the admin port. ``timeout_s`` limits each write and each linearizable read."""
 
     def __init__(self, node: Node, broker: KafkaBroker, timeout_s: float = 10.0) -> None:
         self._node, self._broker, self._timeout_s = node, broker, timeout_s
@@ -77,7 +82,6 @@ class AdminApi:
         }
 
     async def handle(self, request: HttpRequest) -> HttpResponse:
-        """Answer one request."""
         await self._node.turns.wait()
         first, _, rest = request.path.lstrip("/").partition("/")
         route = self._routes.get((request.method, first))
@@ -94,7 +98,8 @@ class AdminApi:
         return refusal or await route(request, rest)
 
     async def _refusal(self, request: HttpRequest, operation: Operation) -> HttpResponse | None:
-        if b"origin" in request.headers:  # a browser would lend any page its saved password, and loopback
+        # A browser would let any web page use its saved password and its access to loopback addresses.
+        if b"origin" in request.headers:
             return HttpResponse(403, {"error": "requests from web pages are not accepted"})
         credentials = self._node.credentials
         if credentials is None:
@@ -117,7 +122,7 @@ class AdminApi:
             )
         return None
 
-    # --- looking ------------------------------------------------------------------------------------------
+    # --- monitoring ---------------------------------------------------------------------------------------
 
     async def _health(self, _request: HttpRequest, _rest: str) -> HttpResponse:
         node = self._node
@@ -135,7 +140,7 @@ class AdminApi:
         text = pages.metrics(self._node, self._broker).encode()
         return HttpResponse(200, text, "text/plain; version=0.0.4")
 
-    # --- changing -----------------------------------------------------------------------------------------
+    # --- cluster operations -------------------------------------------------------------------------------
 
     async def _add(self, request: HttpRequest, rest: str) -> HttpResponse:
         try:

@@ -1,7 +1,7 @@
-"""A small HTTP/1.1 server: enough for probes, scrapes, operators and curl, with a bound on everything.
+"""A small HTTP/1.1 server for health probes, metric scrapes and admin requests, with limits on sizes and times.
 
-h11 reads and writes the protocol, so that what is a request, where its body ends and when a connection may be used
-again are decided by a library that is tested for it. This module adds the socket, the bounds and the times.
+The h11 library implements the protocol, including request parsing, body framing and connection reuse. This
+module adds the sockets, the limits and the timeouts.
 """
 
 from __future__ import annotations
@@ -19,19 +19,25 @@ import h11
 from raftlog.security.listener import CurrentContext, Listener, listen
 
 HEAD_MAX: Final = 16 << 10
-"""Bytes of a request line with its headers."""
+"""The limit on the size of a request line and its headers, in bytes."""
 BODY_MAX: Final = 256 << 10
-"""Bytes of a request's body."""
+"""The limit on the size of a request body, in bytes."""
 CONNECTIONS_MAX: Final = 1_000
-"""One more is closed at once."""
+"""The limit on open connections. Further connections are closed immediately."""
 REQUEST_TIMEOUT_S: Final = 60.0
-"""Within which a request must be here, from the end of the one before; and within which a response must be taken."""
+"""The time limit for receiving a request, measured from the previous response, and for sending a response."""
 _READ_BYTES: Final = 64 << 10
 
 
 @dataclass(frozen=True, slots=True)
 class HttpRequest:
-    """A request. path: unquoted, without the query. query, headers: the last value of each name."""
+    """An HTTP request.
+
+    Attributes:
+        path: The percent-decoded path, without the query string.
+        query: The last value of each query parameter.
+        headers: The last value of each header.
+    """
 
     method: str
     path: str
@@ -42,7 +48,7 @@ class HttpRequest:
 
 @dataclass(frozen=True, slots=True)
 class HttpResponse:
-    """A response. body: bytes as they are, anything else as JSON. content_type: of bytes."""
+    """An HTTP response. A ``body`` of bytes is sent unchanged, and any other value is encoded as JSON."""
 
     status: int
     body: Any
@@ -53,7 +59,7 @@ Handler = Callable[[HttpRequest], Awaitable[HttpResponse]]
 
 
 class RequestError(Exception):
-    """A request that is not taken. status: what the client is told, if it can be told anything."""
+    """A request was rejected. ``status`` is the HTTP status to send, if a response is still possible."""
 
     def __init__(self, status: int, reason: str) -> None:
         super().__init__(reason)
@@ -61,7 +67,7 @@ class RequestError(Exception):
 
 
 class HttpServer:
-    """Serves one handler on one address, given as host:port. request_timeout_s: see REQUEST_TIMEOUT_S."""
+    """Serves one handler on one host:port. For ``request_timeout_s``, see REQUEST_TIMEOUT_S."""
 
     def __init__(
         self, listen: str, handler: Handler, *, request_timeout_s: float = REQUEST_TIMEOUT_S
@@ -71,7 +77,7 @@ class HttpServer:
         self._writers: set[asyncio.StreamWriter] = set()
 
     async def start(self, context: CurrentContext | None = None) -> None:
-        """Listen, for HTTPS when there is a context. Raises ConfigError."""
+        """Start listening, with HTTPS if a TLS context is given. Raises ConfigError."""
         self._server = await listen(
             self._listen, lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), self._serve), context
         )
@@ -83,15 +89,17 @@ class HttpServer:
                 await HttpConnection(reader, writer, self._handler, self._request_timeout_s).run()
                 writer.close()
                 async with asyncio.timeout(self._request_timeout_s):
-                    await writer.wait_closed()  # it counts until then: a client can drag out the end of TLS
+                    # The connection counts towards the limit until it is closed, because a client can stall
+                    # the TLS shutdown.
+                    await writer.wait_closed()
         except (OSError, TimeoutError):
-            pass  # the client has gone, or was too slow
+            pass  # The client has disconnected or was too slow.
         finally:
             self._writers.discard(writer)
             writer.transport.abort()
 
     async def close(self) -> None:
-        """Stop listening and hang up."""
+        """Stop listening and close all connections."""
         if self._server is not None:
             self._server.close()
         for writer in list(self._writers):
@@ -99,7 +107,7 @@ class HttpServer:
 
 
 class HttpConnection:
-    """One client's connection: requests are answered in the order in which they came."""
+    """The connection to one client, whose requests are answered in order."""
 
     def __init__(
         self,
@@ -131,7 +139,7 @@ class HttpConnection:
                 await self._respond(HttpResponse(status, {"error": str(error)}), close=True)
 
     async def _read_request(self) -> HttpRequest | None:
-        """Return the next request, None when the client has closed the connection instead.
+        """Return the next request, or None if the client has closed the connection.
 
         Raises RequestError or h11.RemoteProtocolError.
         """
@@ -165,7 +173,8 @@ class HttpConnection:
     async def _next_event(self) -> h11.Event:
         while (event := self._http.next_event()) is h11.NEED_DATA:
             self._http.receive_data(await self._reader.read(_READ_BYTES))
-        assert isinstance(event, h11.Event)  # PAUSED comes only before start_next_cycle()
+        # h11 returns PAUSED only between a complete request and start_next_cycle().
+        assert isinstance(event, h11.Event)
         return event
 
     async def _respond(self, response: HttpResponse, *, close: bool = False) -> None:
@@ -175,7 +184,7 @@ class HttpConnection:
         headers = [("Content-Type", response.content_type), ("Content-Length", str(len(data)))]
         if response.status == HTTPStatus.UNAUTHORIZED:
             headers.append(("WWW-Authenticate", 'Basic realm="raftlog"'))
-            close = True  # one attempt a connection
+            close = True  # Allow only one login attempt per connection.
         if close:
             headers.append(("Connection", "close"))
         reason = HTTPStatus(response.status).phrase.encode()

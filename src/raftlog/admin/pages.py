@@ -1,4 +1,4 @@
-"""What a node says of itself: status as JSON, metrics as Prometheus reads them."""
+"""Builds a node's status page (JSON) and its metrics page (Prometheus format)."""
 
 from __future__ import annotations
 
@@ -16,10 +16,11 @@ from raftlog.node.shard import Shard
 
 
 def status(node: Node) -> dict[str, Any]:
-    """Return the node's state: who leads, how far the log is, who is behind, where each partition ends.
+    """Return the node's status, including leaders, log positions, follower lag and partition offsets.
 
-    What is said of a log at the top is shard 0's; `shards` says the same of each. crc: of each file of a partition, so
-    that replicas can be compared without reading them.
+    The top-level Raft fields describe shard 0, and ``shards`` has the same fields for every shard. A
+    partition's ``crc`` lists the checksum of each of its files, so that replicas can be compared without
+    reading them.
     """
     controller, wal = node.controller, node.wal
     partitions = [
@@ -83,7 +84,7 @@ def _shard_status(node: Node, shard: Shard) -> dict[str, Any]:
 
 
 def registers_crc(node: Node) -> str:
-    """Return a checksum of all registers, names and values, so that replicas can be compared. O(their size)."""
+    """Return a checksum of all register names and values, so that replicas can be compared. O(their size)."""
     crc = 0
     for key, value in sorted(node.controller.machine.registers.items()):
         crc = zlib.crc32(b"%d:%d:" % (len(key), len(value)) + key + value, crc)
@@ -91,7 +92,7 @@ def registers_crc(node: Node) -> str:
 
 
 def _progress(core: RawNode, peer: int) -> dict[str, Any]:
-    """What a leader knows of a follower; nothing on other nodes."""
+    """Return the leader's view of a follower's progress, or {} on any other node."""
     progress = core.progress().get(peer)
     if not core.leads or progress is None:
         return {}
@@ -117,7 +118,7 @@ def _object_store(node: Node) -> dict[str, Any] | None:
 
 
 def metrics(node: Node, broker: KafkaBroker) -> str:
-    """Return the metrics page. The first seven series are those of the requirements, by name and meaning."""
+    """Return the metrics page. The names and meanings of the first seven series come from the requirements."""
     page = MetricsPage(node_id=node.config.node_id)
     for shard in node.shards:
         _shard_metrics(page.labelled(shard=shard.number) if len(node.shards) > 1 else page, shard)
@@ -193,7 +194,7 @@ def _shard_metrics(page: MetricsPage, shard: Shard) -> None:
 
 
 def _clients(page: MetricsPage, held: Backpressure) -> None:
-    """Add what is held for clients beside its bound."""
+    """Add the gauges for client connections and buffered bytes, each with its limit."""
     bounds = held.settings
     for name, text, value, bound in (
         ("connections", "Client connections", held.connections.total(), bounds.connections_max),

@@ -1,4 +1,4 @@
-"""What the files of `[security]` hold: TLS contexts and users. They can be read again while the node runs."""
+"""Loads the TLS contexts and the users from the files in `[security]`. They can be reloaded at run time."""
 
 from __future__ import annotations
 
@@ -14,10 +14,12 @@ log = logging.getLogger("raftlog")
 
 
 class Credentials:
-    """A node's keys and whom it trusts. Raises ConfigError.
+    """A node's TLS contexts and users. Raises ConfigError if a file is invalid.
 
-    for_clients: the context of the Kafka and admin ports. for_peers, to_peers: of accepted and of dialled connections
-    between members, where both ends show a certificate.
+    Attributes:
+        for_clients: The server context of the Kafka and admin ports.
+        for_peers: The mutual TLS context for connections that peers open.
+        to_peers: The mutual TLS context for connections to peers.
     """
 
     def __init__(self, settings: SecuritySettings) -> None:
@@ -33,7 +35,7 @@ class Credentials:
         )
 
     def reload(self) -> None:
-        """Read all files again; if one is wrong, log that and change nothing."""
+        """Reload all files. If any of them is invalid, log the error and keep the current credentials."""
         try:
             self._load()
         except ConfigError as error:
@@ -42,8 +44,11 @@ class Credentials:
             log.info("reloaded the certificates and %d users", len(self.users.by_name))
 
     def is_peer(self, transport: asyncio.BaseTransport) -> bool:
-        """Whether the other end's verified certificate has peer_name. The CA may sign for others too, so neither
-        its signature alone nor a wildcard is enough."""
+        """Return whether the remote end's verified certificate contains exactly the DNS name ``peer_name``.
+
+        The CA may also issue certificates to others, so neither its signature alone nor a wildcard name is
+        enough.
+        """
         names = (transport.get_extra_info("peercert") or {}).get("subjectAltName", ())
         return any(kind == "DNS" and name.lower() == self.settings.peer_name for kind, name in names)
 
@@ -54,7 +59,8 @@ class Credentials:
         context.options |= ssl.OP_NO_RENEGOTIATION
         require_private(settings.key_file)
         try:
-            context.load_cert_chain(settings.cert_file, settings.key_file, password="")  # never prompt
+            # With an empty password, OpenSSL never prompts for one.
+            context.load_cert_chain(settings.cert_file, settings.key_file, password="")
         except OSError as error:
             raise ConfigError(
                 f"cannot use {settings.cert_file} with {settings.key_file}: {error.strerror}",

@@ -1,7 +1,8 @@
-"""Listening, with or without TLS.
+"""Listens for connections, with or without TLS.
 
-asyncio's own TLS server shows a connection to nobody until its handshake is over, so strangers who never finish one
-could use up the descriptors that the log needs. This one bounds the handshakes in progress.
+asyncio's own TLS server does not expose a connection until its handshake is complete. Unauthenticated clients
+that never finish one could therefore use up the file descriptors that the log needs. This listener limits the
+number of handshakes in progress.
 """
 
 from __future__ import annotations
@@ -20,8 +21,12 @@ log = logging.getLogger("raftlog")
 
 HANDSHAKES_MAX: Final = 128
 KEEPALIVE: Final = {socket.TCP_KEEPIDLE: 15, socket.TCP_KEEPINTVL: 15, socket.TCP_KEEPCNT: 4}
-"""Seconds, seconds and probes (tcp(7)). A peer that gives up on a connection during a partition cannot say so, nor can
-a client whose machine dies. Nothing is written to either, so without probes their descriptors stay open for ever."""
+"""The TCP keepalive settings: idle seconds, seconds between probes, and the number of probes (tcp(7)).
+
+A peer that abandons a connection during a partition cannot report that, and neither can a client whose
+machine fails. Nothing is written to such a connection, so without probes its descriptor would stay open
+forever.
+"""
 _TIMEOUT_S: Final = 10.0
 _PAUSE_S: Final = 0.01
 
@@ -30,7 +35,7 @@ CurrentContext = Callable[[], ssl.SSLContext]
 
 
 class TlsListener:
-    """Accepts on listening sockets. context: asked for each connection, since certificates are reloaded."""
+    """Accepts TLS connections. ``context`` is called for each one, because certificates can be reloaded."""
 
     def __init__(
         self, sockets: list[socket.socket], factory: ProtocolFactory, context: CurrentContext
@@ -46,7 +51,7 @@ class TlsListener:
             while True:
                 try:
                     accepted, address = await self._loop.sock_accept(listening)
-                except OSError:  # out of descriptors, or the client has gone already
+                except OSError:  # The process is out of descriptors, or the client has already disconnected.
                     await asyncio.sleep(_PAUSE_S)
                     continue
                 task = self._loop.create_task(self._handshake(accepted, address[0]))
@@ -56,7 +61,7 @@ class TlsListener:
                     await self._make_room()
 
     async def _make_room(self) -> None:
-        """Wait briefly for a handshake to end, else end the oldest: idle connections must not keep others out."""
+        """Wait briefly for a handshake to finish, or else cancel the oldest, so that idle clients block nobody."""
         done, _ = await asyncio.wait(self._handshakes, timeout=_PAUSE_S, return_when=asyncio.FIRST_COMPLETED)
         if not done:
             self._handshakes[0].cancel()
@@ -74,10 +79,10 @@ class TlsListener:
         except ssl.SSLError as error:
             log.info("the TLS handshake with %s failed: %s", host, error)
         except OSError:
-            pass  # a probe of the port, or a client that gave up
+            pass  # This was a port probe, or the client disconnected.
 
     def close(self) -> None:
-        """Stop listening. Established connections stay."""
+        """Stop listening and cancel pending handshakes. Established connections stay open."""
         for task in (*self._accepting, *self._handshakes):
             task.cancel()
 
@@ -86,7 +91,7 @@ Listener = asyncio.Server | TlsListener
 
 
 async def listen(address: str, factory: ProtocolFactory, context: CurrentContext | None) -> Listener:
-    """Listen on host:port, in plaintext when there is no context. Raises ConfigError."""
+    """Listen on host:port, in plaintext if ``context`` is None. Raises ConfigError."""
     host, port = split_address(address)
     loop = asyncio.get_running_loop()
     try:
@@ -103,7 +108,7 @@ async def listen(address: str, factory: ProtocolFactory, context: CurrentContext
 
 
 def _keep_alive(sockets: Iterable[socket.socket]) -> None:
-    """Have the connections that these sockets accept probed while they are silent."""
+    """Enable TCP keepalive for the connections that these sockets accept."""
     for listening in sockets:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         for option, value in KEEPALIVE.items():

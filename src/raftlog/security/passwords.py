@@ -1,4 +1,7 @@
-"""Password hashes: SCRAM's salted keys (RFC 5802 §3), from which nobody can log in. scramp computes them."""
+"""Password hashes, stored as SCRAM's salted keys (RFC 5802 §3) and computed by scramp.
+
+A hash alone is not enough to log in.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from scramp import ScramException, ScramMechanism
 SHA_256: Final = "SCRAM-SHA-256"
 SHA_512: Final = "SCRAM-SHA-512"
 ITERATIONS: Final = 4096
-"""Kafka's default. The same for all users, so that it does not tell who exists."""
+"""Kafka's default iteration count. It is the same for all users, so that it does not reveal which users exist."""
 _PREFIX: Final = f"scram:{ITERATIONS}:"
 _SALT_BYTES: Final = 24
 _LAYOUT: Final = struct.Struct(f"{_SALT_BYTES}s32s32s64s64s")
@@ -22,14 +25,15 @@ _LAYOUT: Final = struct.Struct(f"{_SALT_BYTES}s32s32s64s64s")
 
 @dataclass(frozen=True, slots=True, repr=False)
 class PasswordHash:
-    """data: a salt, then StoredKey and ServerKey for SHA-256, then both for SHA-512."""
+    """A password hash. ``data`` holds a salt, the StoredKey and ServerKey for SHA-256, and both keys for SHA-512."""
 
     data: bytes
 
     @classmethod
     def of(cls, password: str) -> PasswordHash:
         """Hash a password with a new salt. Raises ValueError."""
-        # Kafka's clients do not normalise other characters as SCRAM requires, so those could fail to match.
+        # Kafka clients do not normalise other characters as SCRAM requires, so such a password might not
+        # match.
         if not (password and password.isascii() and password.isprintable()):
             raise ValueError("a password must be one line of printable ASCII characters")
         salt = secrets.token_bytes(_SALT_BYTES)
@@ -37,13 +41,13 @@ class PasswordHash:
 
     @classmethod
     def decoy(cls, name: str, secret: bytes) -> PasswordHash:
-        """Return a hash that no password matches, with a salt that is as constant as a real user's."""
+        """Return a hash that no password matches. Like a real user's, its salt is always the same for a given name."""
         salt = hmac.digest(secret, name.encode(), "sha256")[:_SALT_BYTES]
         return cls(salt + secrets.token_bytes(_LAYOUT.size - _SALT_BYTES))
 
     @classmethod
     def parse(cls, text: str) -> PasswordHash:
-        """Undo text(). Raises ValueError, which never quotes the text: it may be a password."""
+        """Parse the result of ``text()``. Raises ValueError without quoting the text, which may be a password."""
         try:
             data = base64.b64decode(text.removeprefix(_PREFIX), validate=True)
         except ValueError:
@@ -53,7 +57,7 @@ class PasswordHash:
         return cls(data)
 
     def text(self) -> str:
-        """Return the hash as the users file has it."""
+        """Return the hash in the format of the users file."""
         return _PREFIX + base64.b64encode(self.data).decode()
 
     def for_scram(self, mechanism: str) -> tuple[bytes, bytes, bytes, int]:
@@ -63,7 +67,7 @@ class PasswordHash:
         return salt, stored, server, ITERATIONS
 
     def matches(self, password: str) -> bool:
-        """Whether this is the hash of a password. Costs about as much as a TLS handshake."""
+        """Return whether ``password`` matches this hash. This costs about as much as a TLS handshake."""
         salt, stored, _, _ = self.for_scram(SHA_256)
         try:
             return hmac.compare_digest(_derive(SHA_256, password, salt)[0], stored)

@@ -1,6 +1,7 @@
-"""The users file: each user's password hash and ACLs. What is not allowed there is denied.
+"""The users file, which holds each user's password hash and ACLs. Anything that it does not allow is denied.
 
-Operations have Kafka's names and meanings. Source: Kafka documentation, "Authorization and ACLs".
+Operations have the same names and meanings as in Kafka. Source: Kafka documentation, "Authorization and
+ACLs".
 """
 
 from __future__ import annotations
@@ -24,13 +25,20 @@ _NAME: Final = re.compile(r"[\w.@-]{1,100}", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class Acl:
-    """What a user may do to one kind of resource. allowed: by operation, whole names and prefixes of names."""
+    """A user's permissions on one kind of resource.
+
+    Attributes:
+        allowed: For each operation, the exact names and the name prefixes on which it is allowed.
+    """
 
     allowed: Mapping[Operation, tuple[frozenset[bytes], tuple[bytes, ...]]]
 
     @classmethod
     def of(cls, rules: Mapping[str, Collection[str]]) -> Acl:
-        """Build it from operations by name, or by prefix and `*`. Any operation implies describe."""
+        """Build an ACL from the operations granted for each name. A name that ends in `*` is a prefix.
+
+        Any granted operation implies "describe".
+        """
         allowed = {}
         for operation in get_args(Operation):
             names = [
@@ -53,7 +61,7 @@ class Acl:
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Somebody who may connect. cluster: what is allowed on the admin port."""
+    """A user who may connect. ``cluster`` holds the permissions for the admin port and for broker settings."""
 
     name: str
     password: PasswordHash
@@ -66,9 +74,9 @@ class User:
 _EVERYTHING: Final = Acl.of({"*": ["all"]})
 _NOTHING: Final = Acl.of({})
 ANONYMOUS: Final = User("", PasswordHash(b""), _EVERYTHING, _EVERYTHING, _EVERYTHING, _EVERYTHING)
-"""Every client of a node that runs without security."""
+"""The user of every client on a node that runs without [security]."""
 UNAUTHENTICATED: Final = User("", PasswordHash(b""), _NOTHING, _NOTHING, _NOTHING, _NOTHING)
-"""A client that has yet to log in."""
+"""The user of a client that has not logged in yet."""
 
 
 class _UserTable(BaseModel):
@@ -96,7 +104,7 @@ class _UserTable(BaseModel):
 
 
 class Users:
-    """All users, as a file lists them. Raises ConfigError with file and key."""
+    """The users in the users file. Raises ConfigError, whose message names the file and the key."""
 
     def __init__(self, path: Path) -> None:
         require_private(path)
@@ -112,11 +120,12 @@ class Users:
             self.by_name[name] = User(
                 name, PasswordHash.parse(table.password_hash), *acls, Acl.of({"*": table.cluster})
             )
-        # Known only to those who can read the file, and the same on every member.
+        # The secret for decoy salts is known only to those who can read the file, and is the same on every
+        # member.
         self._secret = min((user.password.data for user in self.by_name.values()), default=b"")
 
     def claimed(self, name: str) -> User:
-        """Return the user of a name, or a decoy: an unknown name must fail just as a wrong password does."""
+        """Return the user with this name, or a decoy, so that an unknown name fails just like a wrong password."""
         decoy = User("", PasswordHash.decoy(name, self._secret), _NOTHING, _NOTHING, _NOTHING, _NOTHING)
         return self.by_name.get(name, decoy)
 
