@@ -13,7 +13,7 @@ from raftlog.sim.simulation import Simulation, voters_of
 
 
 def main(arguments: list[str]) -> int:
-    """Run one simulation a seed; return 1 at the first violation."""
+    """Run one simulation per seed, and return 1 at the first violation."""
     parser = argparse.ArgumentParser(prog="python -m raftlog.sim", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="the first seed")
     parser.add_argument("--seeds", type=int, default=1, help="number of consecutive seeds to run")

@@ -1,4 +1,4 @@
-"""A disk that forgets: what was not synced may be gone, whole or in part, after a crash."""
+"""A simulated disk, on which a crash can lose or corrupt any data that was not synced."""
 
 from __future__ import annotations
 
@@ -15,26 +15,30 @@ _PAGE = 512
 
 
 class SimDisk:
-    """One node's disk: a log in the format of the real one, and its newest snapshot.
+    """One node's disk, which holds a log in the real WAL format and the node's newest snapshot.
 
-    Bytes behind `synced` are in a cache. crash() keeps an arbitrary part of them, page by page, as a power
-    cut would. first: the membership that this node begins with; one that it is not in waits to be added.
+    Unsynced bytes are in a cache. ``crash()`` keeps an arbitrary part of them, page by page, as a power
+    failure would.
+
+    Args:
+        first: The initial membership. A node that is not one of its voters starts empty and waits to be
+            added.
     """
 
     def __init__(self, node: int, first: Membership, store: UUID) -> None:
         self.node = node
         self.store = store
-        # As add-nodes does in the conformance scenarios: the first configuration is a snapshot at index 1.
+        # The initial configuration is a snapshot at index 1, as with add-nodes in the conformance scenarios.
         self.point = SnapshotPoint(1, 1, first) if node in first.voters else SnapshotPoint()
         self.state = ""
-        """The snapshot's content: in the simulator, the digest of everything applied."""
+        """The snapshot's content, which in the simulator is a digest of all applied entries."""
         self.version: int = Version.FIRST
-        """The one that the log needs, as in store.json."""
+        """The command version that the log requires, as in store.json."""
         self._log = bytearray(Header(store, node, 1, (LogHead(HardState()),)).encode())
         self._synced = len(self._log)
         self._batch = 0
         self._durable: dict[int, int] = {}
-        """Term by index of the entries that are here for good."""
+        """The term of each durable entry, by index."""
 
     def stage(self, entries: list[Entry], hard: HardState) -> None:
         """Write a batch into the cache."""
@@ -49,7 +53,7 @@ class SimDisk:
         self._synced = len(self._log)
 
     def note_durable(self, entries: list[Entry]) -> None:
-        """Note that entries were synced; they replace whatever was at their indices and after."""
+        """Record that entries were synced. They replace any existing entries from their first index onwards."""
         if entries:
             first = entries[0].index
             for index in [index for index in self._durable if index >= first]:
@@ -57,16 +61,16 @@ class SimDisk:
             self._durable.update((entry.index, entry.term) for entry in entries)
 
     def has_durably(self, index: int, term: int) -> bool:
-        """Whether an entry is here for good, itself or in a snapshot."""
+        """Return whether an entry is durable on this disk, in the log or in the snapshot."""
         return index <= self.point.index or self._durable.get(index) == term
 
     @property
     def last_term(self) -> int:
-        """The term of the last entry that is here for good."""
+        """The term of the last durable entry."""
         return max(self.point.term, next(reversed(self._durable.values()), 0))
 
     def crash(self, rng: random.Random) -> None:
-        """Lose power: of what was not synced, each page is kept, zeroed or filled with garbage."""
+        """Simulate a power failure. Each unsynced page is kept, zeroed, filled with garbage, or ends the log early."""
         tail = self._log[self._synced :]
         del self._log[self._synced :]
         for at in range(0, len(tail), _PAGE):
@@ -84,7 +88,7 @@ class SimDisk:
     def save_snapshot(
         self, point: SnapshotPoint, state: str, storage: MemoryStorage, hard: HardState
     ) -> None:
-        """Replace the snapshot and rewrite the log behind it, in one atomic step as a rename is."""
+        """Replace the snapshot and rewrite the log after it. This is atomic, like a rename."""
         self.point, self.state = point, state
         self._log = bytearray(Header(self.store, self.node, 1, (LogHead(hard),)).encode())
         self._batch += 1
@@ -98,12 +102,12 @@ class SimDisk:
     def install_snapshot(
         self, point: SnapshotPoint, state: str, storage: MemoryStorage, hard: HardState
     ) -> None:
-        """Let a snapshot received from a leader stand for the whole log."""
+        """Replace the entire log with a snapshot received from the leader."""
         self.save_snapshot(point, state, storage, hard)
         self._durable = {}
 
     def recover(self) -> MemoryStorage:
-        """Read the log back, cutting a torn tail, as a node does when it starts."""
+        """Read the log and truncate a torn tail, as a node does at startup."""
         segment = scan(bytes(self._log), f"node {self.node}", last=True)
         storage = MemoryStorage()
         if self.point.index:

@@ -1,7 +1,7 @@
-"""What surrounds the simulated nodes: the clock, the wires, the disks, and what is known to be true.
+"""The environment of the simulated nodes: the clock, the network, the disks and the invariant checker.
 
-Time is counted in microseconds and passes only from event to event. Every choice comes from the one
-generator, so a seed gives the same run, step for step, on every machine.
+Time is measured in microseconds, and jumps from one event to the next. All random choices come from one
+generator, so a seed produces exactly the same run on every machine.
 """
 
 from __future__ import annotations
@@ -20,12 +20,16 @@ from raftlog.sim.invariants import Invariants
 from raftlog.store.versions import NEWEST, Version
 
 State = tuple[str, int]
-"""What a snapshot holds: the digest of everything applied, and the version that it needs."""
+"""The content of a snapshot: the digest of all applied entries, and the command version that it requires."""
 
 
 @dataclass(frozen=True, slots=True)
 class FaultProfile:
-    """How bad it gets. Probabilities are per message; delays in microseconds; means of faults in seconds apart."""
+    """The frequency and severity of faults.
+
+    Probabilities apply per message or per sync, and delays are in microseconds. ``fault_every_s`` is the mean
+    time between faults.
+    """
 
     loss: float = 0.03
     duplicate: float = 0.02
@@ -40,15 +44,21 @@ class FaultProfile:
     compact_after: int = 60
     append_bytes_max: int = 64
     eager_commit: bool = False
-    """As the real node has it; HARSH is eager, so that both ways are walked."""
+    """False matches the real node. HARSH sets it, so that both code paths are exercised."""
     membership: float = 0.12
-    """The share of faults that are a change of membership."""
+    """The fraction of faults that are membership changes."""
     founded: bool = False
-    """Whether the cluster has had its first leader before; it needs every vote, which takes long where it is bad."""
+    """Whether the cluster starts with its first election behind it.
+
+    That election needs every vote, which takes a long time when faults are frequent.
+    """
     wipe: float = 0.0
-    """The share of faults that empty a disk. Only without other changes of membership, so that a majority is left."""
+    """The fraction of faults that wipe a disk. Use it only without membership changes, so that a majority remains."""
     upgrades: float = 0.0
-    """The share of faults that start a node with another version, a newer one more often. With any, all begin old."""
+    """The fraction of faults that restart a node with another version, usually a newer one.
+
+    If it is not 0, all nodes start with an old version.
+    """
 
 
 HARSH = FaultProfile(
@@ -62,17 +72,19 @@ HARSH = FaultProfile(
     membership=0.3,
     founded=True,
 )
-"""Leaders live for a moment, and each entry travels alone: what figure 8 of the paper needs to happen."""
+"""Leaders are short-lived and each entry is sent separately, which the scenario in Raft figure 8 requires."""
 
 UPGRADES = FaultProfile(upgrades=0.7, membership=0.5, fault_every_s=0.12)
 """Nodes are upgraded, rolled back and added in any order."""
 
 
 class Environment:
-    """Clock, wires and disks of the nodes, and the invariants that their steps are held to.
+    """The nodes' clock, network and disks, and the invariants against which their steps are checked.
 
-    seed: of every choice. founders: how many nodes there are at first; one more waits to be added. deliver: hands a
-    message that arrives, the snapshot content that goes with it and its sender's version to its node.
+    Args:
+        seed: The seed for all random choices.
+        founders: The number of initial members. One more node exists and waits to be added.
+        deliver: Passes an arriving message to its node, with the sender's snapshot content and version.
     """
 
     def __init__(
@@ -82,7 +94,7 @@ class Environment:
         self.profile = profile
         self.now_us = 0
         self.calm = False
-        """Whether faults have ended: then no message is lost, doubled or late."""
+        """Whether faults have ended. Messages are then never lost, duplicated or given an extra delay."""
         voters, store = tuple(range(1, founders + 1)), UUID(int=1)
         self._founding = Membership(voters=voters, founding=True)
         named = Membership(voters=voters, stores=tuple((number, str(store)) for number in voters))
@@ -92,13 +104,13 @@ class Environment:
         self.versions: dict[int, int] = dict.fromkeys(self.disks, oldest)
         """The version of the program on each node."""
         self.newest_run = dict(self.versions)
-        """The highest that each has ever had."""
+        """The highest version that each node has ever run."""
         self.invariants = Invariants()
         self.counts: Counter[str] = Counter()
         self.acked: dict[bytes, int] = {}
-        """Payloads a client was told are committed, and their index."""
+        """The log index of each payload that was acknowledged to a client."""
         self.cut: set[tuple[int, int]] = set()
-        """(sender, receiver) of wires that carry nothing."""
+        """The (sender, receiver) pairs whose messages are all dropped."""
         self._deliver = deliver
         self._events: list[tuple[int, int, Callable[[], None]]] = []
         self._sequence = 0
@@ -106,24 +118,28 @@ class Environment:
     # --- time ---------------------------------------------------------------------------------------------
 
     def after(self, delay_us: int, action: Callable[[], None]) -> None:
-        """Let something happen delay_us from now."""
+        """Schedule an action to run ``delay_us`` from now."""
         self._sequence += 1
         heapq.heappush(self._events, (self.now_us + delay_us, self._sequence, action))
 
     def run_until(self, end_us: int) -> None:
-        """Let simulated time pass up to end_us. Raises what an event raises."""
+        """Run the events up to the simulated time ``end_us``. Exceptions from events propagate."""
         while self._events and self._events[0][0] <= end_us:
             self.now_us, _, action = heapq.heappop(self._events)
             action()
             self.counts["events"] += 1
         self.now_us = end_us
 
-    # --- wires --------------------------------------------------------------------------------------------
+    # --- network ------------------------------------------------------------------------------------------
 
     def send(self, message: Message, state: State) -> None:
-        """Put a message on the wire; it may be lost, late, doubled or overtaken. state: what a snapshot holds.
+        """Send a message, which may be lost, delayed, duplicated or reordered.
 
-        As over a connection, it comes from one store and version and reaches one.
+        As on a real connection, it is tied to the store and version that each end has now. It is dropped if
+        the receiver's have changed when it arrives.
+
+        Args:
+            state: The content of the sender's snapshot.
         """
         profile, rng = self.profile, self.rng
         if (message.sender, message.to) in self.cut or message.to not in self.disks:
@@ -153,11 +169,11 @@ class Environment:
     # --- disks --------------------------------------------------------------------------------------------
 
     def store(self, number: int) -> str:
-        """Return the id of what a node's disk holds."""
+        """Return the store id of a node's disk."""
         return str(self.disks[number].store)
 
     def wipe(self, number: int, *, joins: bool = False) -> None:
-        """Give a node that is down an empty disk. joins: whether its config file tells it to wait until it is added."""
+        """Replace the disk of a stopped node with an empty one. With ``joins``, the node waits to be added."""
         store = UUID(int=self.disks[number].store.int + 1)
         self.disks[number] = SimDisk(number, Membership() if joins else self._founding, store)
         self.invariants.forget(number)
@@ -170,9 +186,10 @@ class Environment:
         return delay
 
     def durable_copies(self, index: int, term: int, members: Membership) -> int:
-        """Return how many voters have an entry on their disks for good, or had it before they were wiped.
+        """Return how many voters have an entry durably on disk. A voter whose disk was wiped counts as having it.
 
-        A copy does not count if its holder would vote for a node without the entry (Raft §5.4.2, figure 8).
+        A copy does not count if its holder would vote for a node that lacks the entry (Raft §5.4.2, figure
+        8).
         """
         stores = dict(members.stores)
         disks = [self.disks[number] for number in members.voters if stores.get(number) == self.store(number)]

@@ -1,9 +1,10 @@
 """Simulate thousands of shards, each replicated on three nodes:  python -m raftlog.sim.fleet [--seed N]
 
-Elections and heartbeats are the real core's. Placement on some of the nodes exists only here: a real node holds every
-shard. A node is one processor that works in turns, as the event loop does, at the costs below; no client writes.
+Elections and heartbeats run on the real Raft core. Placing a shard on a subset of the nodes exists only in
+this simulation, since a real node holds every shard. Each node is modelled as one CPU that works in
+iterations, like the event loop, with the costs defined below. There are no client writes.
 
-    all nodes start at once ─▶ every shard has a leader ─▶ at rest ─▶ a zone dies ─▶ every shard has one again
+    all nodes start ─▶ every shard has a leader ─▶ idle ─▶ a zone fails ─▶ every shard has a leader again
 """
 
 from __future__ import annotations
@@ -30,9 +31,9 @@ from raftlog.sim.invariants import Violation
 REPLICAS: Final = 3
 TICK_S: Final = PROFILES["default"]["tick_ms"] / 1000
 MESSAGE_S: Final = 15e-6
-"""Processor time to make a message, and again to take it."""
+"""The CPU time to create a message, and also the time to process it."""
 PACKET_S: Final = 30e-6
-"""The same for a write to a socket, and a read from one."""
+"""The CPU time of a write to a socket, and also of a read from one."""
 SYNC_S: Final = 0.5e-3
 LATENCY_S: Final = (0.5e-3, 1.5e-3)
 REST_S: Final = 10 * TICK_S
@@ -44,10 +45,12 @@ Packet = list[tuple[int, Message]]
 
 @dataclass(frozen=True, slots=True)
 class FleetPlan:
-    """What is simulated. Node n is in zone n % zones; nodes must be a multiple of zones.
+    """The fleet to simulate. Node n is in zone n % zones, and ``nodes`` must be a multiple of ``zones``.
 
-    placement: `cells` keeps a shard within a fixed set of nodes, one of each zone; `scattered` takes any nodes of three
-    zones; `blind` any three nodes. batched: whether the shards of a node share packets and syncs.
+    Attributes:
+        placement: "cells" keeps a shard within a fixed set of nodes that has one node in each zone.
+            "scattered" picks random nodes in three different zones. "blind" picks any three nodes.
+        batched: Whether the shards of a node share packets and syncs.
     """
 
     nodes: int = 1_000
@@ -60,10 +63,16 @@ class FleetPlan:
 
 @dataclass(frozen=True, slots=True)
 class FleetReport:
-    """What happened. Rates are of one node at rest, on average; busy is the share of its processor.
+    """The results of a run. The rates and ``busy`` are averages per node while the fleet is idle.
 
-    start_s, failover_s: until every shard that has a majority was led, None if not within PATIENCE_S. elections: won in
-    the whole run. leaders_lost: with the zone. partitions_down: without a leader at the end.
+    Attributes:
+        start_s: The time from startup until every shard had a leader, or None if that exceeded PATIENCE_S.
+        busy: The fraction of a node's CPU time that is used.
+        leaders_lost: The number of leaders in the zone that failed.
+        failover_s: The time from that failure until every shard that still has a majority had a leader, or
+            None if that exceeded PATIENCE_S.
+        elections: The number of elections won during the run.
+        partitions_down: The number of partitions without a leader at the end.
     """
 
     partitions_per_node: tuple[int, int]
@@ -93,7 +102,7 @@ def place(plan: FleetPlan, shard: int, rng: random.Random) -> list[int]:
 
 @dataclass(slots=True)
 class FleetNode:
-    """A node's replicas by shard, the packets that wait for it, and when its present turn ends."""
+    """A node's replicas by shard, its incoming packets, and the time at which its current iteration ends."""
 
     next_tick_s: float
     replicas: dict[int, tuple[RawNode, MemoryStorage]] = field(default_factory=dict)
@@ -102,7 +111,7 @@ class FleetNode:
 
 
 class Fleet:
-    """One seeded run. About 50 µs of real time for each replica and tick."""
+    """One run with a fixed seed. It takes about 50 µs of real time per replica and tick."""
 
     def __init__(self, plan: FleetPlan, seed: int) -> None:
         self._plan, self._rng = plan, random.Random(seed)
@@ -118,7 +127,7 @@ class Fleet:
         self._elected: dict[tuple[int, int], int] = {}
         """The leader of each shard and term."""
         self._serving: set[tuple[int, int]] = set()
-        """Shard and node of the leaders that have committed in their term."""
+        """The shard and node of each leader that has committed an entry in its term."""
         self._messages = self._packets = 0
         self._busy_s = 0.0
         for shard, voters in enumerate(self._voters):
@@ -133,7 +142,7 @@ class Fleet:
             self._at(node.next_tick_s, number)
 
     def run(self) -> FleetReport:
-        """Start, rest, and lose a zone. Raises Violation when a shard has two leaders in one term."""
+        """Start the fleet, let it idle, then fail a zone. Raises Violation if a shard has two leaders in one term."""
         held = [sum(self._partitions[shard] for shard in node.replicas) for node in self._nodes.values()]
         start_s = self._until_led()
         self._messages, self._packets, self._busy_s = 0, 0, 0.0
@@ -155,7 +164,7 @@ class Fleet:
         )
 
     def _until_led(self) -> float | None:
-        """Run until exactly the shards that have a majority are led; return how long that took."""
+        """Run until exactly the shards with a majority have a leader. Return the time taken, or None on timeout."""
         viable = {
             shard
             for shard, voters in enumerate(self._voters)
@@ -184,7 +193,7 @@ class Fleet:
         self._now_s = end_s
 
     def _turn(self, number: int, node: FleetNode) -> None:
-        """Take what has arrived, tick if it is time, and send what follows once all that is paid for."""
+        """Process a node's packets and any due tick, and send the resulting messages after their CPU cost."""
         inbox, node.inbox = node.inbox, []
         touched: dict[int, None] = {}
         for shard, message in itertools.chain.from_iterable(inbox):
@@ -192,9 +201,8 @@ class Fleet:
                 node.replicas[shard][0].step(message)
             touched[shard] = None
         if self._now_s >= node.next_tick_s:
-            node.next_tick_s = max(
-                node.next_tick_s + TICK_S, self._now_s + TICK_S / 2
-            )  # as node/node.py has it
+            # Missed ticks are skipped, as in node/node.py.
+            node.next_tick_s = max(node.next_tick_s + TICK_S, self._now_s + TICK_S / 2)
             self._at(node.next_tick_s, number)
             for core, _ in node.replicas.values():
                 core.tick()
@@ -224,7 +232,7 @@ class Fleet:
             self._at(arrival_s[to], to, packet)
 
     def _drive(self, shard: int, core: RawNode, storage: MemoryStorage, out: dict[int, Packet]) -> int:
-        """Do what a replica wants done; return the syncs that it needs."""
+        """Process a replica's Ready until it has no more work, and return the number of syncs that it needs."""
         syncs = 0
         while core.has_ready():
             ready = core.ready()
@@ -243,7 +251,7 @@ class Fleet:
 
 
 _GROUP_A_PARTITION: Final = FleetPlan(nodes=10, partitions=1_000, shards=1_000)
-"""Two cells, which share nothing with the other 198, of a fleet that has as many shards as partitions."""
+"""A fleet with one shard per partition. Only 2 of its 200 cells are simulated, because cells are independent."""
 PLANS: Final = {
     "cells": FleetPlan(),
     "cells-unbatched": FleetPlan(batched=False),
@@ -257,12 +265,12 @@ PLANS: Final = {
 
 
 def main() -> None:
-    """Run plans; print a line of JSON for each."""
+    """Run the selected plans, and print one line of JSON for each."""
     parser = argparse.ArgumentParser(prog="python -m raftlog.sim.fleet", description=__doc__.splitlines()[0])
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--plan", choices=PLANS, action="append", help="plan to run (default: all plans)")
     options = parser.parse_args()
-    gc.disable()  # it would walk all replicas again and again, and there are no cycles
+    gc.disable()  # Collections would traverse all replicas repeatedly, and there are no cycles to free.
     for name in options.plan or PLANS:
         print(json.dumps({"plan": name, **asdict(Fleet(PLANS[name], options.seed).run())}), flush=True)
 

@@ -1,15 +1,16 @@
-"""What must hold at every step, whatever the faults: Raft's safety properties (Raft figure 3) and what rests
-on them.
+"""The invariants that must hold at every step under any fault: Raft's safety properties and their consequences.
 
-election safety         at most one leader a term                                        Raft §5.2
-one vote                a node votes for at most one candidate a term, crashes included  Raft §5.2
-log matching            same index and term: same entry, same one before                 Raft §5.3
-leader completeness     a new leader holds all that was committed before                 Raft §5.4
-state machine safety    no two nodes commit, or apply, different entries at an index     Raft §5.4
-durability              what is committed is on the disks of a majority                  Raft §5.3
-monotony                terms and commit indices never fall, crashes included (terms)    Raft §5.1
-linearizable reads      a read sees all that was committed when it was asked             thesis §6.4
-versions                a command is first proposed when all members have run its version
+The safety properties are those of Raft figure 3.
+
+election safety        There is at most one leader per term.                                     Raft §5.2
+one vote               A node votes for at most one candidate per term, even across crashes.     Raft §5.2
+log matching           Entries with the same index and term have the same data and predecessor.  Raft §5.3
+leader completeness    A new leader has every entry that was committed earlier.                  Raft §5.4
+state machine safety   No two nodes commit or apply different entries at the same index.         Raft §5.4
+durability             A committed entry is on the disks of a majority.                          Raft §5.3
+monotonic terms        A node's stored term never decreases, even across crashes.                Raft §5.1
+linearizable reads     A read sees everything that was committed when it was requested.          thesis §6.4
+versions               A command is proposed only after all members have run its version.
 """
 
 from __future__ import annotations
@@ -25,8 +26,10 @@ class Violation(AssertionError):
 
 @dataclass(slots=True)
 class Invariants:
-    """What has been seen of the cluster so far, against which each step is held. Knows the truth, not any
-    node's view."""
+    """The global history against which each step is checked, independent of any node's view.
+
+    A method that checks an observation raises Violation if it contradicts that history.
+    """
 
     leaders: dict[int, int] = field(default_factory=dict)
     votes: dict[tuple[int, int], int] = field(default_factory=dict)
@@ -37,33 +40,33 @@ class Invariants:
     highest: int = 0
     """The highest index committed anywhere."""
     version: int = 0
-    """The highest that all members of a configuration are known to have run."""
+    """The highest command version that all members of some configuration are known to have run."""
 
     def leader(self, node: int, term: int) -> None:
-        """A node leads a term."""
+        """Check that ``node`` is the only leader of ``term``."""
         first = self.leaders.setdefault(term, node)
         if first != node:
             raise Violation(f"election safety: nodes {first} and {node} are both leaders in term {term}")
 
     def vote(self, node: int, term: int, candidate: int) -> None:
-        """A node granted its vote."""
+        """Check that a node has not granted its vote to another candidate in this term."""
         first = self.votes.setdefault((node, term), candidate)
         if first != candidate:
             raise Violation(f"one vote: node {node} voted for {first} and {candidate} in term {term}")
 
     def term(self, node: int, term: int) -> None:
-        """A node is in a term."""
+        """Check that a node's term has not decreased."""
         if term < self.terms.get(node, 0):
             raise Violation(f"monotonic terms: node {node} went from term {self.terms[node]} back to {term}")
         self.terms[node] = term
 
     def forget(self, node: int) -> None:
-        """A node has lost its disk, and with it what it promised."""
+        """Forget the term and the votes of a node whose disk was wiped."""
         self.terms.pop(node, None)
         self.votes = {promise: who for promise, who in self.votes.items() if promise[0] != node}
 
     def entry(self, node: int, entry: Entry, previous_term: int) -> None:
-        """An entry stands in a node's log behind one of previous_term."""
+        """Check log matching for an entry in a node's log, whose predecessor has the term ``previous_term``."""
         known = self.seen.setdefault((entry.index, entry.term), (entry.data, previous_term))
         if known != (entry.data, previous_term):
             raise Violation(
@@ -71,7 +74,7 @@ class Invariants:
             )
 
     def committed(self, node: int, entry: Entry) -> bool:
-        """A node holds an entry committed; return whether no node was known to before."""
+        """Check an entry that a node considers committed. Return whether this is the first commit of its index."""
         is_new = entry.index not in self.chosen
         first = self.chosen.setdefault(entry.index, entry)
         if (first.term, first.data) != (entry.term, entry.data):
@@ -83,14 +86,18 @@ class Invariants:
         return is_new
 
     def applied(self, node: int, index: int, digest: str) -> None:
-        """A node's state after index."""
+        """Check that a node's state after applying ``index`` is the same as every other node's."""
         if self.digests.setdefault(index, digest) != digest:
             raise Violation(
                 f"state machine safety: node {node} has a different state after applying entry {index}"
             )
 
     def proposed(self, node: int, version: int, newest: dict[int, int]) -> None:
-        """A leader proposes a command of a version. newest: the highest that each of its members has ever run."""
+        """Check that a leader may propose a command of this version.
+
+        Args:
+            newest: The highest version that each of its members has ever run.
+        """
         if version > max(self.version, min(newest.values(), default=version)):
             raise Violation(
                 f"versions: node {node} proposed a command of version {version}, but its members support {newest}"
@@ -98,7 +105,7 @@ class Invariants:
         self.version = max(self.version, version)
 
     def read(self, node: int, asked_at: int, index: int) -> None:
-        """A read that was asked when asked_at was committed is answered with the state at index."""
+        """Check that a read at ``index`` covers ``asked_at``, the commit index when the read was requested."""
         if index < asked_at:
             raise Violation(
                 f"linearizable reads: node {node} read at index {index}, but {asked_at} was already committed"

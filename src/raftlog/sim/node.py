@@ -1,4 +1,4 @@
-"""One simulated node: the real core, driven as the real node drives it, on a disk that may lose what was not synced."""
+"""A simulated node, which drives the real Raft core as the real node does, on a disk that loses unsynced data."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from raftlog.store.commands import CommandCode, raise_version
 from raftlog.store.versions import SINCE, ClusterVersion
 
 TICK_US = 10_000
-"""A node's tick, give or take a tenth: clocks do not run alike."""
+"""The length of a tick. Each tick varies by up to 10%, because clocks do not run at the same rate."""
 
 
 class SimNode:
-    """A node that can crash and start again. number: its id."""
+    """A node that can crash and restart. ``number`` is its id."""
 
     def __init__(self, environment: Environment, number: int) -> None:
         self.environment, self.number = environment, number
@@ -48,18 +48,18 @@ class SimNode:
 
     @property
     def leads(self) -> bool:
-        """Whether it is up and thinks that it leads."""
+        """Whether the node is up and believes that it is the leader."""
         return self.alive and self.core.leads
 
     @property
     def disk(self) -> SimDisk:
-        """The disk it has now."""
+        """The node's current disk, which a wipe replaces."""
         return self.environment.disks[self.number]
 
-    # --- life ---------------------------------------------------------------------------------------------
+    # --- starting and crashing ----------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Start from what the disk holds."""
+        """Recover from the disk and start ticking."""
         self.storage = self.disk.recover()
         self.alive, self._busy, self._lives = True, False, self._lives + 1
         self.applied, self.digest = self.disk.point.index, self.disk.state
@@ -82,16 +82,15 @@ class SimNode:
         self._tick(self._lives)
 
     def record_version(self, version: int) -> None:
-        """Note for good which version the log needs."""
+        """Durably record the command version that the log requires."""
         self.disk.version = version
 
     def start_if_down(self) -> None:
-        """Start unless it runs."""
         if not self.alive:
             self.start()
 
     def crash(self) -> None:
-        """Lose power."""
+        """Simulate a power failure."""
         self.alive = False
         self._waiting.clear()
         self._proposed.clear()
@@ -110,10 +109,10 @@ class SimNode:
                 self.environment.rng.randrange(TICK_US - 1_000, TICK_US + 1_000), lambda: self._tick(life)
             )
 
-    # --- what comes in ------------------------------------------------------------------------------------
+    # --- input --------------------------------------------------------------------------------------------
 
     def receive(self, message: Message, state: State, version: int) -> None:
-        """Take a message from the wire. version: its sender's."""
+        """Process a message from a peer that runs ``version``."""
         self.version.heard[message.sender] = version
         if not self.version.admits(version):
             self.environment.counts["refused_as_too_old"] += 1
@@ -135,7 +134,7 @@ class SimNode:
         self._drive()
 
     def propose_new(self, code: int, payload: bytes) -> None:
-        """Propose a command that not every version has, if this leader may."""
+        """Propose a command that older versions do not support, if the cluster's version allows it."""
         self.version.members = self.core.membership.nodes
         if self.version.allows(SINCE[code]):
             self.environment.counts["new_commands"] += 1
@@ -147,19 +146,19 @@ class SimNode:
         self.propose(command)
 
     def read(self, committed: int) -> None:
-        """Ask for a linearizable read; committed: what was committed anywhere when it is asked."""
+        """Request a linearizable read. ``committed`` is the highest index that any node has committed so far."""
         mark = b"%d:%d:%d" % (self.number, self._lives, self.environment.rng.randrange(1 << 40))
         self._reads[mark] = committed
         self.core.read_index(mark)
         self._drive()
 
     def transfer(self, to: int) -> None:
-        """Hand leadership over."""
+        """Start a leadership transfer."""
         self.core.transfer(to)
         self._drive()
 
     def change_membership(self, rng: random.Random) -> None:
-        """Add, demote or remove one node; never the last voter."""
+        """Propose to add, demote or remove a random node, but never the last voter."""
         target = rng.choice(list(self.environment.disks))
         op = rng.choice((Op.ADD_VOTER, Op.ADD_VOTER, Op.ADD_LEARNER, Op.REMOVE))
         if op != Op.ADD_VOTER and len(set(self.core.membership.voters) - {target}) < 1:
@@ -167,7 +166,7 @@ class SimNode:
         self.propose_change(op, target)
 
     def propose_change(self, op: Op, target: int) -> None:
-        """Ask for a change of one member, which is known by the disk it has now."""
+        """Propose a change to one member, which is identified by the store id of its current disk."""
         store = "" if op == Op.REMOVE else self.environment.store(target)
         try:
             self.core.propose_change(ConfigChange((Change(op, target, store),)))
@@ -196,7 +195,8 @@ class SimNode:
             self._finish(ready, late)
             return
         if ready.snapshot is not None:
-            self._install(ready.snapshot)  # before the entries behind it: it replaces the log
+            # This replaces the log, so it must come before the entries that follow the snapshot.
+            self._install(ready.snapshot)
         self.disk.stage(ready.entries, self.storage.hard)
         life = self._lives
         self.environment.after(self.environment.sync_delay_us(), lambda: self._synced(life, ready, late))
@@ -252,7 +252,10 @@ class SimNode:
         self._proposed = [mine for mine in self._proposed if self._still_waits(mine, entry)]
 
     def _effect(self, entry: Entry) -> bytes:
-        """Return what an entry does here. The worst is assumed of an old version: it skips what it does not know."""
+        """Return an entry's contribution to the digest.
+
+        This assumes the worst of an old version, which is that it skips the commands that it does not know.
+        """
         if entry.kind != EntryKind.NORMAL or not entry.data:
             return entry.data
         is_skipped = (
@@ -261,7 +264,10 @@ class SimNode:
         return b"" if is_skipped else entry.data
 
     def _still_waits(self, mine: Entry, applied: Entry) -> bool:
-        """Tell a client whose command now stands in the log for good; a forwarded one has no place to wait for."""
+        """Acknowledge the proposal ``mine`` if it has just been applied, and return whether it is still pending.
+
+        A forwarded proposal has no index to wait for, so it is dropped.
+        """
         if mine is applied or (mine.index == applied.index and mine.term == applied.term and mine.index):
             if mine.data == applied.data:
                 self.environment.acked[mine.data] = applied.index
@@ -288,7 +294,7 @@ class SimNode:
                 self.environment.send(message, (self.disk.state, self.version.needed))
 
     def _give_up_later(self, to: int, life: int) -> None:
-        """Report a snapshot that was not answered in time as lost, as the real transport does."""
+        """Report a snapshot as lost if the follower does not respond in time, as the real node does."""
 
         def give_up() -> None:
             if self.alive and life == self._lives:
@@ -315,9 +321,8 @@ class SimNode:
 
     def _check_roles(self) -> None:
         core, invariants = self.core, self.environment.invariants
-        invariants.term(
-            self.number, self.storage.hard.term
-        )  # what was synced; a later term may yet be forgotten
+        # Check only the synced term, because a crash may still lose a later one.
+        invariants.term(self.number, self.storage.hard.term)
         if not core.leads or invariants.leaders.get(core.term) == self.number:
             return
         invariants.leader(self.number, core.term)

@@ -1,4 +1,4 @@
-"""The simulated cluster: nodes in their environment, clients, and the faults that are done to them."""
+"""The simulated cluster: its nodes and their environment, the clients, and the injected faults."""
 
 from __future__ import annotations
 
@@ -17,14 +17,16 @@ VOTERS: Final = (1, 2, 3, 5, 7)
 
 
 def voters_of(seed: int) -> int:
-    """Return how many nodes found the cluster of a seed: every size comes by turns."""
+    """Return the number of founding voters for a seed. Consecutive seeds cycle through all sizes."""
     return VOTERS[seed % len(VOTERS)]
 
 
 class Simulation:
-    """A cluster of `voters` nodes and one spare, and everything that happens to it.
+    """A simulation of a cluster with ``voters`` nodes and one spare.
 
-    seed: of every choice. profile: how often which fault happens.
+    Args:
+        seed: The seed for all random choices.
+        profile: The frequency and severity of the faults.
     """
 
     def __init__(self, seed: int, voters: int = 3, profile: FaultProfile = FaultProfile()) -> None:  # noqa: B008 - frozen
@@ -36,7 +38,7 @@ class Simulation:
         self.nodes = {number: SimNode(self.environment, number) for number in self.environment.disks}
         self._proposals = 0
         self._wiped = 0
-        """The node whose disk was emptied and that is not yet a member again, 0 for none."""
+        """The node whose disk was wiped and that has not been added again yet, or 0 if there is none."""
         self._joins = False
         for node in self.nodes.values():
             node.start()
@@ -46,7 +48,7 @@ class Simulation:
             self.after(TICK_US, self._replace)
 
     def run(self, seconds: float) -> None:
-        """Let simulated time pass. Raises Violation, naming seed and time."""
+        """Advance the simulated time. Raises Violation, whose message gives the seed and the time."""
         environment = self.environment
         try:
             environment.run_until(environment.now_us + int(seconds * 1_000_000))
@@ -54,9 +56,10 @@ class Simulation:
             raise Violation(f"seed {self.seed}, at {environment.now_us / 1e6:.3f} s: {error}") from error
 
     def settle(self, seconds: float = 20.0) -> None:
-        """End all faults and let the cluster come to rest; then nothing acked may be missing anywhere.
+        """Stop all faults, wait for the cluster to converge, and check that no acknowledged write was lost.
 
-        seconds: simulated, at most. Raises Violation.
+        Raises Violation if one was lost, or if the cluster does not converge within ``seconds`` of simulated
+        time.
         """
         self.environment.calm = True
         self.environment.cut.clear()
@@ -77,7 +80,7 @@ class Simulation:
                 )
 
     def _agrees(self) -> bool:
-        """Whether a leader's members have all applied everything that was committed anywhere, its own term included."""
+        """Return whether a leader has committed in its term, and all its members have applied every entry."""
         for node in self.nodes.values():
             if node.leads and node.core.term_at(node.core.commit_index) == node.core.term:
                 applied = {self.nodes[number].applied for number in node.core.membership.nodes}
@@ -148,7 +151,10 @@ class Simulation:
         self.after(self.rng.randrange(50_000, 1_000_000), self.environment.cut.clear)
 
     def _corner_leader(self) -> None:
-        """Leave a leader one follower at most, and then kill it: entries end up on a minority, as in figure 8."""
+        """Isolate a leader with at most one follower, and then usually crash it.
+
+        This leaves entries on a minority, as in Raft figure 8.
+        """
         leaders = [number for number, node in self.nodes.items() if node.leads]
         if not leaders:
             return
@@ -178,7 +184,7 @@ class Simulation:
                 node.change_membership(self.rng)
 
     def _change_version(self) -> None:
-        """Upgrade a node, or roll it back as far as its data folder lets an operator."""
+        """Upgrade a node, or roll it back to a version that its data directory still allows."""
         node = self.rng.choice(list(self.nodes.values()))
         version = self.rng.choice((Version.COMPACTION, Version.TRANSACTIONS, *[NEWEST] * 4))
         self._stop_for(node, max(version, node.disk.version))
@@ -192,7 +198,7 @@ class Simulation:
         environment.newest_run[node.number] = max(version, environment.newest_run[node.number])
 
     def _wipe(self) -> None:
-        """Empty a voter's disk; one at a time, for what a majority has forgotten nobody can bring back."""
+        """Wipe a voter's disk, but only one at a time, because data that a majority has lost cannot be recovered."""
         membership = max(self.nodes.values(), key=lambda node: node.applied).core.membership
         if self._wiped or len(membership.voters) < 3 or not membership.stores:
             return
@@ -207,7 +213,7 @@ class Simulation:
         node.start()
 
     def _replace(self) -> None:
-        """Do what an operator does about an emptied disk: remove the member, let the node wait, add it again."""
+        """Replace a wiped node as an operator would: remove it, restart it with join = true, and add it again."""
         self.after(self.rng.randrange(50_000, 500_000), self._replace)
         for node in self.nodes.values():
             if not self._wiped or not node.leads:

@@ -1,4 +1,4 @@
-"""A second released name of ``raftlog.conformance``."""
+"""An alias of ``raftlog.conformance``, kept because this import path was released."""
 
 import sys
 

@@ -1,6 +1,6 @@
 """A cluster of real processes on loopback, for tests, benchmarks and demonstrations.
 
-Every process is ended by its pid; every wait is for a predicate and has a deadline.
+Processes are stopped by pid. Every wait polls for a condition and has a deadline.
 """
 
 from __future__ import annotations
@@ -27,16 +27,19 @@ from raftlog.testing.ports import free_ports as free_ports
 
 
 class WaitTimeout(RaftlogError):
-    """A condition did not come true in time; the message says which, and what was seen last."""
+    """A condition did not become true in time. The message names the condition and the last value observed."""
 
 
 def _pace() -> float:
-    """Return by how much every wait's bound is multiplied, on a machine that is slow or busy."""
+    """Return the factor by which timeouts are scaled on a slow or busy machine."""
     return float(os.environ.get("RAFTLOG_PACE", "1"))
 
 
 def wait_for(what: str, look: Callable[[], Any], timeout_s: float = 20.0, pause_s: float = 0.02) -> Any:
-    """Return what look() returns once it is true. Raises WaitTimeout with what it returned or raised last."""
+    """Poll ``look()`` until it returns a true value, and return that value.
+
+    Raises WaitTimeout, whose message includes the last result or OSError.
+    """
     timeout_s *= _pace()
     end = time.monotonic() + timeout_s
     last: object = None
@@ -54,7 +57,13 @@ def wait_for(what: str, look: Callable[[], Any], timeout_s: float = 20.0, pause_
 
 @dataclass(slots=True)
 class NodeProcess:
-    """One node. folder: its config, data and log. tls, headers: for requests to its admin port."""
+    """The process of one node.
+
+    Attributes:
+        folder: The directory with its config file, its data and its log output.
+        tls: The TLS context for requests to its admin port.
+        headers: The HTTP headers for those requests.
+    """
 
     id: int
     folder: Path
@@ -68,11 +77,10 @@ class NodeProcess:
 
     @property
     def running(self) -> bool:
-        """Whether its process lives."""
         return self.process is not None and self.process.poll() is None
 
     def start(self) -> None:
-        """Start it; its output goes to node.log."""
+        """Start the process, with its output appended to node.log."""
         with (self.folder / "node.log").open("ab") as out:
             self.process = subprocess.Popen(
                 [sys.executable, "-m", "raftlog", "serve", "--config", str(self.folder / "node.toml")],
@@ -83,12 +91,12 @@ class NodeProcess:
             )
 
     def send_signal(self, number: int) -> None:
-        """Send a signal to its process."""
+        """Send a signal to the process, if it is running."""
         if self.running and self.process is not None:
             os.kill(self.process.pid, number)
 
     def stop(self, number: int = signal.SIGTERM, timeout_s: float = 15.0) -> int | None:
-        """End it with a signal and wait; return its exit code. SIGKILL follows when it does not end in time."""
+        """Stop the process with a signal, and return its exit code. It gets SIGKILL if it does not exit in time."""
         if self.process is None:
             return None
         self.send_signal(number)
@@ -99,13 +107,13 @@ class NodeProcess:
             return self.process.wait(timeout_s)
 
     def kill(self) -> None:
-        """SIGKILL."""
+        """Stop the process with SIGKILL."""
         self.stop(signal.SIGKILL)
 
     def ask(
         self, method: str, path: str, body: bytes | None = None, timeout_s: float = 5.0
     ) -> tuple[int, bytes]:
-        """Ask its admin port; return status and body. Raises OSError."""
+        """Send a request to the admin port, and return the status and the body. Raises OSError."""
         host, _, port = self.admin.rpartition(":")
         connection = (
             HTTPSConnection(host, int(port), timeout=timeout_s, context=self.tls)
@@ -120,13 +128,12 @@ class NodeProcess:
             connection.close()
 
     def resident_mib(self) -> float:
-        """Return the resident memory of its process."""
         assert self.process is not None
         pages = Path(f"/proc/{self.process.pid}/statm").read_text().split()[1]
         return int(pages) * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
 
     def status(self) -> dict[str, Any]:
-        """Return its status. Raises OSError when it does not answer."""
+        """Return the node's /status page. Raises OSError if the request fails."""
         code, body = self.ask("GET", "/status")
         if code != 200:
             raise OSError(f"status {code}")
@@ -134,14 +141,16 @@ class NodeProcess:
         return status
 
     def log(self) -> str:
-        """Return what it has written to its log."""
+        """Return the content of node.log."""
         return (self.folder / "node.log").read_text(errors="replace")
 
 
 class LocalCluster:
-    """Nodes on loopback. folder: everything lies below it. settings: TOML text added to every config file.
+    """A cluster on loopback. Use it as a context manager, which kills the remaining processes on exit.
 
-    Use it as a context manager: leaving it kills what still runs.
+    Args:
+        folder: The directory that holds all nodes' files.
+        settings: TOML text that is appended to every config file.
     """
 
     def __init__(
@@ -190,7 +199,7 @@ class LocalCluster:
                 f'peer = "{node.peer}"',
                 f'admin = "{node.admin}"',
             ]
-        # A busy machine keeps heartbeats waiting: nobody leads for long who is given up after the usual time.
+        # A busy machine delays heartbeats, so with the usual election timeout no leader would last long.
         patience = math.ceil(PROFILES[profile]["election_ticks"] * _pace())
         lines += ["[timing]", f"election_ticks = {patience}", settings]
         (self.nodes[number].folder / "node.toml").write_text("\n".join(lines) + "\n")
@@ -203,7 +212,7 @@ class LocalCluster:
             node.kill()
 
     def start(self, *numbers: int) -> LocalCluster:
-        """Start the numbered nodes, all when none is named; those that run are left alone."""
+        """Start the given nodes, or all nodes if none is given. Nodes that are already running are skipped."""
         for number in numbers or tuple(self.nodes):
             if not self.nodes[number].running:
                 self.nodes[number].start()
@@ -211,11 +220,11 @@ class LocalCluster:
 
     @property
     def bootstrap(self) -> str:
-        """What a Kafka client is given."""
+        """The bootstrap servers for a Kafka client."""
         return ",".join(node.kafka for node in self.nodes.values())
 
     def leader(self, timeout_s: float = 20.0) -> NodeProcess:
-        """Return the node that leads the highest term, once there is one and its followers agree."""
+        """Wait for a leader that a majority of the responding nodes recognise in the highest term, and return it."""
 
         seen: list[tuple[NodeProcess, dict[str, Any]]] = []
 
@@ -241,7 +250,7 @@ class LocalCluster:
         return agreed
 
     def followers(self) -> list[NodeProcess]:
-        """Return the running nodes that do not lead."""
+        """Return the running nodes other than the leader."""
         leader = self.leader()
         return [node for node in self.nodes.values() if node.running and node is not leader]
 

@@ -1,4 +1,4 @@
-"""A second released name of ``raftlog.scenario``."""
+"""An alias of ``raftlog.scenario``, kept because this import path was released."""
 
 from raftlog.scenario import (
     ScenarioCluster,
