@@ -130,7 +130,7 @@ def _ids(text: str) -> list[int]:
 
 
 def parse_changes(text: str) -> tuple[Change, ...]:
-    """Return the changes in `v1 l2 r3 u4`: add voter, add learner, remove, update."""
+    """Parse changes such as `v1 l2 r3 u4`, whose letters mean add voter, add learner, remove and update."""
     ops = {"v": Op.ADD_VOTER, "l": Op.ADD_LEARNER, "r": Op.REMOVE, "u": Op.UPDATE}
     return tuple(Change(ops[word[0]], int(word[1:])) for word in text.split())
 

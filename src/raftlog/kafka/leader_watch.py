@@ -11,7 +11,7 @@ from raftlog.config import NodeConfig
 from raftlog.node.ready_loop import ReadyLoop, ask
 
 _ELECTION_TIMEOUTS: Final = 5
-"""Long enough for two elections."""
+"""The length of the wait in election timeouts, which is enough for two elections."""
 _WAIT_S_MIN, _WAIT_S_MAX = 2.0, 10.0
 _POLL_S: Final = 0.01
 

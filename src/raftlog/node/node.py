@@ -133,7 +133,8 @@ class Node:
         self.writer = LogWriter(self.wal, self.peers.flush)
         pulls = asyncio.Semaphore(config.snapshot.max_concurrent)
         self.shards = [Shard(config, files, self.writer, self.peers, pulls, self._fail) for files in restored]
-        self.version.note(max(files.version for files in restored), "the snapshot")  # one from a bucket
+        # A snapshot that was restored from a bucket may require a newer version than store.json records.
+        self.version.note(max(files.version for files in restored), "the snapshot")
 
     def _log_needs(self, version: int) -> None:
         self._folder.needs(version)

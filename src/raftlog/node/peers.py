@@ -53,7 +53,7 @@ class Receiver(Protocol):
         """Return whether a message may be sent to a recipient whose data directory has the id ``store``."""
 
     def unreachable(self, node: int) -> None:
-        """Note that a message to a peer was lost."""
+        """Report that a message to a peer was lost."""
 
 
 def _store_in(hello: dict[str, Any]) -> str:
@@ -286,7 +286,7 @@ class Peers:
         self._server = await listen(address, lambda: InboundPeer(self), context)
 
     async def dial(self, address: str) -> Streams:
-        """Connect to the peer at host:port. Raises OSError, also when its certificate is not a member's."""
+        """Connect to the peer at host:port. Raises OSError if that fails or its certificate is not a member's."""
         host, port = split_address(address)
         credentials = self.credentials
         if credentials is None:

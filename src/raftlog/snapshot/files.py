@@ -41,7 +41,10 @@ A single call for the entire state would hold the GIL and block the event loop, 
 """
 _dumps, _loads = json.JSONEncoder(separators=(",", ":")).encode, json.JSONDecoder().raw_decode
 UNPACKED_MAX: Final = 1 << 30
-"""The limit on the output of zstd decompression, so that invalid data from a bucket cannot exhaust memory."""
+"""A limit on decompressed data, meant to keep invalid data from a bucket from exhausting memory.
+
+It applies only to zstd frames that do not declare their size.
+"""
 
 
 @dataclass(frozen=True, slots=True)

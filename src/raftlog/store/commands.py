@@ -17,7 +17,7 @@ NAME_MAX: Final = 249
 
 
 class CommandCode(IntEnum):
-    """The command codes. An empty entry is a no-op. Read versions.py before you add or change a command."""
+    """The command codes. NOTHING and an empty entry are no-ops. Read versions.py before you add or change one."""
 
     NOTHING = 0
     APPEND = 1
