@@ -54,7 +54,7 @@ _LOGGED_SECRET: Final = re.compile(r"://|(?i:password[= ]|secret\w*=|token=)")
 
 
 def redacted(text: str, secrets: Iterable[str] = ()) -> str:
-    """Return a configuration file or a value without the given secrets and without those that can be recognised."""
+    """Return a configuration file or a value with its secrets hidden, both the given and the recognised ones."""
     redactor = _Redactor(secrets)
     if text.startswith("{"):
         with contextlib.suppress(ValueError):
@@ -63,24 +63,32 @@ def redacted(text: str, secrets: Iterable[str] = ()) -> str:
 
 
 def redacted_value(value: Any, key: str = "") -> Any:
-    """Return a JSON value with the same structure and without secrets. key: the name under which it stands."""
+    """Return a JSON value with the same structure and with its secrets hidden.
+
+    Args:
+        key: The name of the setting that holds the value. The name alone can mark the value as a secret.
+    """
     return _Redactor().value(value, key)
 
 
 def secrets_in(value: object, key: str = "") -> list[str]:
-    """Return what ``redacted_value`` would hide."""
+    """Return the secrets that ``redacted_value`` would hide."""
     redactor = _Redactor()
     redactor.value(value, key)
     return [secret for secret in redactor.found if secret != HIDDEN]
 
 
 def redacted_command(arguments: Iterable[str]) -> str:
-    """Return a command line that can be printed and stored."""
+    """Return a shell command line with its secrets hidden, so that it is safe to print and store."""
     return shlex.join(redacted_value(list(arguments)))
 
 
 def redacted_log(text: str, secrets: Iterable[str]) -> str:
-    """Return log lines without secrets. A secret that is an ordinary word is hidden only where it is named as one."""
+    """Return log lines with their secrets hidden.
+
+    A given secret that is very short or resembles an ordinary word is hidden only where the line identifies
+    it as a secret, as in ``password=``.
+    """
     text = without(text, (one for one in secrets if not re.fullmatch(r"[a-z]{,11}|.{,5}", one)))
     redactor = _Redactor()
     return "".join(
@@ -89,12 +97,12 @@ def redacted_log(text: str, secrets: Iterable[str]) -> str:
 
 
 def cut_at_secret(text: str) -> str:
-    """Return malformed text up to the name of a secret. A typo can put the secret anywhere after that name."""
+    """Truncate malformed text after the name of a secret, because a typo can put the value anywhere after it."""
     return re.sub(rf"(?is)({_NAME})(?:[\s:=].+)", r"\1 …", text)
 
 
 def without(text: str, secrets: Iterable[str]) -> str:
-    """Return a text without these secrets. A short one is hidden only as a whole word."""
+    """Hide the given secrets in a text. A short secret is hidden only where it is a whole word."""
     for secret in sorted(filter(None, secrets), key=len, reverse=True):
         forms = "|".join(map(re.escape, (quote(secret, safe="", errors="replace"), secret)))
         is_short = len(secret) < _SHORT_SECRET_CHARS
@@ -103,7 +111,11 @@ def without(text: str, secrets: Iterable[str]) -> str:
 
 
 class _Redactor:
-    """Hides known and recognised secrets. found: those that it has recognised."""
+    """Hides the secrets that it is given and those that it recognises.
+
+    Attributes:
+        found: The secrets that it has recognised so far.
+    """
 
     def __init__(self, known: Iterable[str] = ()) -> None:
         self._known = list(known)
@@ -112,7 +124,7 @@ class _Redactor:
     def value(self, value: object, key: str = "") -> object:
         if isinstance(value, Mapping):
             return {name: self.value(item, str(name)) for name, item in value.items()}
-        if isinstance(value, list | tuple):  # among arguments, an option names the next one
+        if isinstance(value, list | tuple):  # in an argument list, an option is the key of the next item
             names = [
                 one if isinstance(one, str) and re.fullmatch(r"--[\w-]+|-u", one) else key for one in value
             ]

@@ -1,7 +1,7 @@
-"""Time, as measured and as printed.
+"""Time functions for measurement and for display.
 
-Everything that is compared is CLOCK_MONOTONIC in nanoseconds: one clock for all processes of a machine,
-untouched by clock faults. Wall time is only printed.
+All times that are compared are CLOCK_MONOTONIC in nanoseconds. That clock is shared by all processes on a
+machine, and clock faults do not affect it. Wall time is only used for display.
 """
 
 from __future__ import annotations
@@ -26,7 +26,6 @@ def seconds_until(deadline: int) -> float:
 
 
 def seconds_between(start_ns: int, end_ns: int) -> float:
-    """Return the seconds from start_ns to end_ns."""
     return (end_ns - start_ns) / NS_PER_S
 
 
@@ -36,5 +35,5 @@ def timestamp() -> str:
 
 
 def wall_ms() -> int:
-    """Return wall time as milliseconds since 1970, as a browser counts them."""
+    """Return wall time in milliseconds since the Unix epoch, which is the unit that JavaScript uses."""
     return time.time_ns() // 1_000_000

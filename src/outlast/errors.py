@@ -68,8 +68,8 @@ class UnavailableError(OutlastError):
     """This machine, kernel, user or system does not support the requested action.
 
     Attributes:
-        is_skippable: Whether a suite may skip the test. It is False for an accident, such as an expired token, which
-            makes the test invalid instead.
+        is_skippable: Whether a suite may skip the test. It is False for an unexpected condition, such as an
+            expired token, which makes the test invalid instead.
     """
 
     exit_code = 64
@@ -81,7 +81,7 @@ class PluginError(UnavailableError):
 
 
 class UnsuitableError(ConfigError, UnavailableError):
-    """A key asks for something that this cluster cannot do and another could. A suite or matrix skips the drill."""
+    """This cluster does not support a setting, although another cluster might. A suite or matrix skips the drill."""
 
 
 class HistoryError(OutlastError):

@@ -1,7 +1,7 @@
-"""Optional parts: the packages that each needs, and the command that brings them.
+"""Optional dependencies (extras): the packages that each one needs, and the command that installs them.
 
-Installing Outlast brings what drills on PostgreSQL need and nothing that only some of its parts use
-(docs/contributing/design-notes.md). A part that needs more says so here, before it imports or starts anything.
+A plain installation includes only what drills on PostgreSQL need (docs/contributing/design-notes.md). A
+feature that needs more checks for its extra here, before it imports or starts anything.
 """
 
 from __future__ import annotations
@@ -26,13 +26,14 @@ EXTRAS: Final = {
     "transactions": ("scipy", "pysat"),
     "web": ("fastapi", "uvicorn", "jwt"),
 }
-"""The modules of each extra, by its name in pyproject.toml."""
+"""The modules that each extra provides, keyed by the extra's name in pyproject.toml."""
 
 
 class MissingExtraError(UnavailableError):
-    """An optional part was asked for whose packages are not installed. The hint is the command that installs them.
+    """A feature needs an extra that is not installed. The hint is the command that installs it.
 
-    reason: message and hint in one sentence, for a list of what was left out and why.
+    Attributes:
+        reason: The message and the hint in one sentence, for reports that list what was skipped and why.
     """
 
     def __init__(self, extra: str, absent: list[str]) -> None:
@@ -44,7 +45,7 @@ class MissingExtraError(UnavailableError):
 
 
 def missing(extra: str) -> MissingExtraError | None:
-    """Return the error for an extra that is not installed, None when it is. Imports nothing."""
+    """Return an error if the extra is not installed, or else None. This does not import the extra's modules."""
     absent = [module for module in EXTRAS[extra] if not _is_installed(module)]
     return MissingExtraError(extra, absent) if absent else None
 
@@ -62,7 +63,7 @@ def require(extra: str) -> None:
 
 
 def checkout() -> Path | None:
-    """Return the source checkout that Outlast runs from; None for an installed copy."""
+    """Return the source checkout that Outlast runs from, or None for an installed copy."""
     source = Path(__file__).parents[1]
     return source.parent if source.name == "src" and (source.parent / "pyproject.toml").is_file() else None
 

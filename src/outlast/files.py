@@ -1,4 +1,4 @@
-"""Files that are there whole or as they were before, and locks that processes hold against each other."""
+"""File helpers: atomic writes, locks between processes, and the tail of a log."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ _POLL_S: Final = 0.02
 
 @contextlib.contextmanager
 def atomic_path(path: Path) -> Iterator[Path]:
-    """Give a path to write to for the length of a with block; what is there at its end takes the place of path.
+    """Yield a temporary path to write to, and rename it to ``path`` when the block ends.
 
-    A reader sees the old file or the new one; after an error, the old. Raises OSError.
+    A reader sees either the old file or the complete new one. If the block raises an exception, the old file
+    is kept. Raises OSError.
     """
     new = path.with_name(f"{path.name}.new")
     try:
@@ -34,7 +35,11 @@ def atomic_path(path: Path) -> Iterator[Path]:
 
 
 def write_atomic(path: Path, text: str, *, synced: bool = False) -> None:
-    """Put text in place of a file, whole or not at all. synced: and on the disk. Raises OSError."""
+    """Replace a file's contents atomically. Raises OSError.
+
+    Args:
+        synced: Whether to fsync the new file before it replaces the old one.
+    """
     with atomic_path(path) as new, new.open("w", encoding="utf-8") as file:
         file.write(text)
         if synced:
@@ -44,9 +49,11 @@ def write_atomic(path: Path, text: str, *, synced: bool = False) -> None:
 
 @contextlib.asynccontextmanager
 async def exclusive_lock(path: Path, timeout_s: float, taken: str) -> AsyncIterator[None]:
-    """Be the only process that holds the lock file at path for the length of a with block.
+    """Hold an exclusive lock on the file at ``path`` for the duration of a ``with`` block.
 
-    Raises ClusterError in the words of ``taken`` when another still holds it after timeout_s.
+    Args:
+        timeout_s: How long to wait for the lock. The timeout is extended on a slow machine.
+        taken: The message of the ClusterError that is raised if the lock is still held at the timeout.
     """
     deadline = scaled_deadline_ns(timeout_s)
     with path.open("w") as file:
@@ -62,7 +69,7 @@ async def exclusive_lock(path: Path, timeout_s: float, taken: str) -> AsyncItera
 
 
 def last_lines(path: Path, lines: int = 8, bytes_max: int = 16384) -> str:
-    """Return the last lines of a log, for an error message; "" when there is none."""
+    """Return the last lines of a log for an error message, or "" if the log cannot be read."""
     try:
         with path.open("rb") as file:
             file.seek(0, 2)

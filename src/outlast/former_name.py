@@ -1,4 +1,7 @@
-"""What still answers to Holdfast, the name of Outlast before 0.2.0: its variables, its command, its distribution."""
+"""Backward compatibility with Holdfast, which was Outlast's name before 0.2.0.
+
+This covers the environment variables, the command, the history format's name and the distribution.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ VARIABLES: Final = {
     "OUTLAST_WEBHOOK_URL": "HOLDFAST_WEBHOOK_URL",
     "OUTLAST_WEBHOOK_SECRET": "HOLDFAST_WEBHOOK_SECRET",
 }
-"""The former name of each variable that had one."""
+"""Maps each renamed environment variable to its former name."""
 
 PROGRAM_VARIABLE: Final = "OUTLAST_CALLED_AS"
 """Set by the ``holdfast`` command, so that the commands which it starts use the former names too."""
@@ -27,17 +30,20 @@ def is_former_command() -> bool:
 
 
 def program_name() -> str:
-    """Return the name by which the user called the program."""
+    """Return the name of the command that the user ran."""
     return FORMER_NAME if is_former_command() else "outlast"
 
 
 def own_versions() -> dict[str, str]:
-    """Return our version for a run's ``versions``: the holdfast command also has it under its own name."""
+    """Return Outlast's version for a run's ``versions``. The ``holdfast`` command lists it under both names."""
     return dict.fromkeys(("outlast", program_name()), outlast.__version__)
 
 
 def variable(name: str) -> str:
-    """Return one of VARIABLES: its value, else that of its former name with a DeprecationWarning, else ""."""
+    """Return the value of an environment variable in ``VARIABLES``, or "" if it is not set.
+
+    If only the variable's former name is set, its value is returned with a DeprecationWarning.
+    """
     if value := os.environ.get(name):
         return value
     if value := os.environ.get(VARIABLES[name]):
@@ -46,7 +52,7 @@ def variable(name: str) -> str:
 
 
 def variable_warnings() -> list[str]:
-    """Return a warning for each former variable that takes effect, or that its successor overrides."""
+    """Return a warning for each deprecated variable that is set, unless the new variable has the same value."""
     lines = []
     for name, former in VARIABLES.items():
         value, former_value = os.environ.get(name), os.environ.get(former)
@@ -56,7 +62,7 @@ def variable_warnings() -> list[str]:
 
 
 def current_format(name: str | None) -> str | None:
-    """Return today's name of a history format, with a DeprecationWarning for the former one."""
+    """Return the current name of a history format. The former name causes a DeprecationWarning."""
     if name != FORMER_NAME:
         return name
     warnings.warn("the format holdfast is deprecated: use outlast", DeprecationWarning, stacklevel=3)
@@ -64,8 +70,11 @@ def current_format(name: str | None) -> str | None:
 
 
 def is_former_release_installed() -> bool:
-    """Return whether our own distribution ``holdfast`` is installed. An unrelated project has that name too."""
-    from importlib.metadata import distributions  # here: slow to import, and seldom needed
+    """Return whether this project's old ``holdfast`` distribution is installed.
+
+    An unrelated project has the same name, so the distribution is identified by an entry point.
+    """
+    from importlib.metadata import distributions  # imported late, because it is slow and seldom needed
 
     return any(
         point.value == "holdfast.cli.balancers:main"

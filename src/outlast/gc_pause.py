@@ -1,4 +1,4 @@
-"""Pauses Python's search for reference cycles where a great many objects are made and not one cycle."""
+"""Pauses the cyclic garbage collector for code that allocates many objects and creates no reference cycles."""
 
 from __future__ import annotations
 
@@ -9,8 +9,11 @@ from contextlib import contextmanager
 
 @contextmanager
 def pause_gc() -> Iterator[None]:
-    """Keep the collector off within a block: looking at millions of live objects again and again costs a
-    third of the time of a parse or a search. What has no references any more is freed all the same."""
+    """Disable the cyclic garbage collector within a ``with`` block.
+
+    Repeatedly scanning millions of live objects takes a third of the time of a parse or a search. Reference
+    counting still frees objects that are no longer used.
+    """
     was_enabled = gc.isenabled()
     gc.disable()
     try:

@@ -13,8 +13,8 @@ from typing import Any
 
 @cache
 def successors() -> dict[str, tuple[str, ...]]:
-    """Return for each old module the modules that hold its names now."""
-    from pathlib import Path  # here: `import outlast` does without it
+    """Map each old module name to the modules that now define its contents."""
+    from pathlib import Path  # imported late to keep `import outlast` fast
 
     lines = Path(__file__).with_suffix(".txt").read_text(encoding="utf-8").splitlines()
     table: dict[str, tuple[str, ...]] = {}
@@ -30,7 +30,7 @@ def _holder(successor: str) -> object:
 
 
 def moved_names(module: str) -> Callable[[str], Any]:
-    """Return a ``__getattr__`` for a module whose names, or some of them, are in its successors now."""
+    """Return a module-level ``__getattr__`` that looks up moved names in the module's successors."""
 
     def find(name: str) -> Any:
         if f"{module}.{name}" in successors():
@@ -44,14 +44,14 @@ def moved_names(module: str) -> Callable[[str], Any]:
 
 
 class MovedModuleFinder:
-    """An import hook that Python asks after it has found no file for a module.
+    """An import hook for old module names. Python consults it only after it has found no file for a module.
 
-    A module that moved in one piece is the same object under both names. For a package, or a module that was split,
-    the old name is a stand-in that forwards attribute lookups.
+    A module that moved in one piece is the same object under both names. For a package, or a module that was
+    split, the old name is a proxy module that forwards attribute lookups.
     """
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
-        """Return the specification of an old name, or None for any other."""
+        """Return a module spec for an old module name, or None for any other name."""
         if not name.startswith("outlast.") or name not in successors():
             return None
         is_package = any(old.startswith(f"{name}.") for old in successors())
@@ -70,6 +70,6 @@ class MovedModuleFinder:
         vars(module).update(__getattr__=moved_names(module.__name__), __dir__=lambda: names, __all__=names)
 
     def get_code(self, name: str) -> CodeType:
-        """Return what ``python -m`` runs for an old name."""
+        """Return the code that ``python -m`` runs for an old module name."""
         source = f"import runpy; runpy.run_module({successors()[name][0]!r}, run_name='__main__')"
         return compile(source, name, "exec")

@@ -1,12 +1,13 @@
-"""How patient to be: one factor, from the machine's own pace, under every bound of a wait.
+"""Scales Outlast's own timeouts to the speed and load of the machine.
 
-A bound says how long something takes at most on a quiet machine of ordinary speed. On a slow or busy machine the same
-work takes longer without anything being wrong, so each bound of the harness is multiplied by one factor. Limits that
-judge a database (outage, detection, recovery) are never multiplied, nor are durations that a person asked for.
+Timeouts are chosen for an idle machine of ordinary speed. On a slow or busy machine, the same work takes
+longer although nothing is wrong, so every timeout of the harness is multiplied by one factor. The limits that
+a database is judged by (downtime, detection, recovery) are never scaled, and neither are durations that the
+user specified.
 
-The factor is measured once in a process, at its first wait, in about 3 ms. ``OUTLAST_PACE`` sets it instead, for this
-process and all that it starts. Patroni's acceptance tests do the same with their ``timeout_multiplier``
-(patroni/patroni features/environment.py).
+Each process measures the factor once, at its first wait, which takes about 3 ms. ``OUTLAST_PACE`` overrides
+the factor for a process and its children. Patroni's acceptance tests do the same with their
+``timeout_multiplier`` (patroni/patroni features/environment.py).
 """
 
 from __future__ import annotations
@@ -23,16 +24,19 @@ from outlast.clock import deadline_ns
 
 VARIABLE: Final = "OUTLAST_PACE"
 FACTOR_MAX: Final = 8.0
-"""A wait that is longer than this many times its bound waits for something that will not come."""
+"""The largest factor. An event that takes longer than this multiple of its timeout is assumed never to happen."""
 PROBE_ROUNDS: Final = 3
 PROBE_STEPS: Final = 20_000
 PROBE_NS: Final = 1_500_000
-"""What PROBE_STEPS take, at most, on a core of 2020: 0.6 to 1.2 ms were measured with CPython 3.11 to 3.13."""
+"""The most CPU time that ``PROBE_STEPS`` steps take on a core from 2020.
+
+Measurements with CPython 3.11 to 3.13 gave 0.6 to 1.2 ms.
+"""
 
 
 @cache
 def factor() -> float:
-    """Return the number, from 1 to FACTOR_MAX, by which this process multiplies its bounds."""
+    """Return the factor, from 1 to ``FACTOR_MAX``, by which this process multiplies its timeouts."""
     with contextlib.suppress(ValueError):
         given = float(os.environ.get(VARIABLE, ""))
         if math.isfinite(given):
@@ -46,7 +50,10 @@ def scaled(timeout_s: float) -> float:
 
 
 def unscaled(timeout_s: float) -> float:
-    """Return what to pass to a wait that scales its bound, so that it lasts exactly timeout_s: a user's own limit."""
+    """Return the timeout that ``scaled`` turns into exactly ``timeout_s``.
+
+    Use it to pass a limit that the user specified to a function that scales its timeout.
+    """
     return timeout_s / factor()
 
 
@@ -56,7 +63,7 @@ def scaled_deadline_ns(timeout_s: float) -> int:
 
 
 def describe() -> str:
-    """Return the factor in words."""
+    """Describe the factor and its origin for the user."""
     times = factor()
     if times == 1:
         return "timeouts are not extended"
@@ -65,12 +72,12 @@ def describe() -> str:
 
 
 def _clamped(raw: float) -> float:
-    """Keep a factor within its range, in steps that a person can compare; next to nothing is nothing."""
+    """Round a factor to one decimal and cap it at ``FACTOR_MAX``. A factor below 1.25 is noise and becomes 1."""
     return 1.0 if raw < 1.25 else min(FACTOR_MAX, round(raw, 1))
 
 
 def _slowness() -> float:
-    """Return how many times as long as on an ordinary core the same work takes here, in CPU time; at least 1."""
+    """Return the CPU time of a fixed loop here, relative to an ordinary core. The result is at least 1."""
     best = min(_probe() for _ in range(PROBE_ROUNDS))
     return max(1.0, best / PROBE_NS)
 
@@ -84,9 +91,9 @@ def _probe() -> int:
 
 
 def _busyness() -> float:
-    """Return how many tasks there are to each core besides this one, of late or now, whichever is more.
+    """Return the load per core: the larger of the one-minute load average and the number of other runnable tasks.
 
-    Source: proc_loadavg(5); its fourth field counts the tasks that can run at this moment, this one among them.
+    Source: proc_loadavg(5). The fourth field counts the tasks that are runnable now, including this one.
     """
     try:
         minute, _five, _fifteen, tasks, _last = Path("/proc/loadavg").read_text().split()

@@ -1,4 +1,4 @@
-"""The entry point that pytest loads. It registers ``outlast.pytest_plugin``, which was called ``holdfast`` once."""
+"""The entry point that pytest loads. It registers ``outlast.pytest_plugin``, whose former name is ``holdfast``."""
 
 from __future__ import annotations
 
@@ -12,9 +12,12 @@ if TYPE_CHECKING:
 
 
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Register the plugin in place of the former release's, unless ``-p no:holdfast`` can only mean ours."""
+    """Register the plugin, replacing that of an installed Holdfast release.
+
+    ``-p no:holdfast`` disables this plugin too, unless another plugin with that name is installed.
+    """
     if is_former_release_installed():
-        # A placeholder takes the name: blocking it would be undone by a later -p holdfast.
+        # Register a placeholder under the name, because a later -p holdfast would undo blocking it.
         if pluginmanager.has_plugin(FORMER_NAME):
             pluginmanager.unregister(name=FORMER_NAME)
         pluginmanager.register(object(), FORMER_NAME)

@@ -1,7 +1,7 @@
-"""The pytest plugin: the fixture ``ha_cluster``, a real cluster that a test may break.
+"""The pytest plugin. It provides the fixture ``ha_cluster``, a real cluster into which a test can inject faults.
 
-Loaded by every pytest run in an environment that has outlast, so it imports nothing of the house until a test asks for
-a cluster. See docs/guides/pytest.md.
+Every pytest run loads this module if Outlast is installed, so the rest of Outlast is imported only when a
+test asks for a cluster. See docs/guides/pytest.md.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ INI: Final[dict[str, tuple[Literal["string", "args", "bool"], str]]] = {
         "run destructive tests on existing clusters too; same as --ha-run-destructive",
     ),
 }
-"""Its settings in pytest.ini, pyproject.toml or tox.ini, with type and meaning."""
+"""The plugin's settings in pytest.ini, pyproject.toml or tox.ini, each with its type and help text."""
 
 MARKERS: Final = (
     "ha_cluster(what, *, scope, route, fast_forward, reuse, **settings): choose the cluster for a test, class or "
@@ -77,26 +77,31 @@ MARKERS: Final = (
 )
 
 _SHOWN: Final[WeakKeyDictionary[pytest.Item, tuple[int, int]]] = WeakKeyDictionary()
-"""How many faults and recordings the cluster had before each test. pytest 6 has no ``item.stash`` for it."""
+"""How many faults and recordings the cluster had before each test. pytest 6 has no ``item.stash`` to hold this."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterRequest:
-    """A cluster as a test asks for it. settings: as JSON, so that equal requests are equal."""
+    """The cluster that a test asks for.
+
+    Attributes:
+        what: The name of a preset, or the path of a cluster file.
+        settings: The settings as JSON with sorted keys, so that equivalent requests compare equal.
+    """
 
     what: str = DEFAULT_SYSTEM
     settings: str = "{}"
 
     @classmethod
     def of(cls, what: str = DEFAULT_SYSTEM, scope: str | None = None, **settings: Any) -> ClusterRequest:
-        """Return what the arguments of the marker say."""
+        """Build a request from the arguments of the ``ha_cluster`` marker. The scope is not part of a request."""
         return cls(what, json.dumps(settings, sort_keys=True, default=os.fspath))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options and settings."""
     group = parser.getgroup("outlast", "high-availability test clusters (outlast)")
-    # Where Holdfast is installed too, pytest may have loaded its plugin first, and options cannot be taken back.
+    # If Holdfast is also installed, pytest may have loaded its plugin first, and its options cannot be
+    # removed.
     taken = {name for option in parser.getgroup("holdfast").options for name in option.names()}
 
     def addoption(name: str, **settings: Any) -> None:
@@ -128,7 +133,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the markers."""
+    """Register the markers, handle a deprecated option, and enable the Django integration if it is requested."""
     for marker in MARKERS:
         config.addinivalue_line("markers", marker)
     if config.getoption("run_destructive"):
@@ -184,7 +189,7 @@ def _register_django(config: pytest.Config) -> None:
 
 
 def _check_django_marker(item: pytest.Item) -> None:
-    """Raise ConfigError if a test of Django's database asks for another cluster than Django's."""
+    """Raise ConfigError if a test that uses Django's database asks for a different cluster than Django uses."""
     from outlast.errors import ConfigError
 
     given = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
@@ -206,7 +211,7 @@ def _check_django_marker(item: pytest.Item) -> None:
 
 
 def _is_default(wanted: ClusterRequest, config: pytest.Config) -> bool:
-    """Whether a request leads to the cluster that a test without a marker gets."""
+    """Return whether a request resolves to the same cluster that a test without a marker gets."""
     if _lab(config) or _dsn(config):
         return True
     default = _wanted(None, config)
@@ -214,7 +219,7 @@ def _is_default(wanted: ClusterRequest, config: pytest.Config) -> bool:
 
 
 def _may_use_django_elsewhere(item: pytest.Item) -> bool:
-    """Whether a test runs in a Django project that has not opted in."""
+    """Return whether Django is in use without the integration, so that it may be connected to another database."""
     config = item.config
     return (
         "django.db" in sys.modules
@@ -228,13 +233,13 @@ def _warn_of_old_name(old: str, new: str) -> None:
 
 
 def pytest_report_header(config: pytest.Config) -> str | None:
-    """Say on which cluster the tests run when that is not one of their own."""
+    """Name the lab or DSN in pytest's header if the tests use an existing cluster."""
     lab, dsn = _lab(config), _dsn(config)
     return f"outlast: using {f'lab {lab}' if lab else dsn}" if lab or dsn else None
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Hand a test's marker to its fixture: as a parameter, so that tests with the same request share a cluster."""
+    """Pass a test's marker to the fixture as a parameter, so that tests with the same request share a cluster."""
     if FIXTURE not in metafunc.fixturenames:
         return
     marker = metafunc.definition.get_closest_marker(FIXTURE)
@@ -260,7 +265,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Spare a cluster that is not made for the test what the test says it does."""
+    """Skip a destructive test on an existing lab or cluster, unless the user has allowed such tests."""
     config = item.config
     marks = [name for name in ("ha_destructive", "destructive") if item.get_closest_marker(name) is not None]
     if not marks or FIXTURE not in getattr(item, "fixturenames", ()):
@@ -279,7 +284,7 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     It provides ``dsn(role)``, ``primary``, ``standbys``, ``inject(fault, on=…)``, ``switchover()``, ``wait_until(…)``,
     ``history()``, ``assert_no_lost_writes(…)`` and more; see outlast.api.
     """
-    if pytest.__version__.startswith("6."):  # its import hook hides our presets from importlib.resources
+    if pytest.__version__.startswith("6."):  # its import hook hides the presets from importlib.resources
         pytest.fail(f"{FIXTURE} requires pytest 7 or newer, found {pytest.__version__}", pytrace=False)
     config = request.config
     wanted = _wanted(getattr(request, "param", None), config)
@@ -309,7 +314,7 @@ def _started(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Iterator
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Have the cluster whole before each test that shares it; skip a fault that is not available, with its reason."""
+    """Wait for a healthy cluster before each test, and skip a test that needs an unavailable fault."""
     cluster = _cluster_of(item)
     if cluster is None:
         return (yield)
@@ -340,7 +345,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Keep what a failing test leaves, and say where; put the figures of its loads into the JUnit properties."""
+    """Save and report a failed test's artifacts, and add the workloads' figures to the JUnit properties."""
     report = yield
     if report.failed and report.when == "setup" and _may_use_django_elsewhere(item):
         in_django_setup = "django_db_" in report.longreprtext
@@ -357,7 +362,7 @@ def pytest_runtest_makereport(
         if report.when == "call":
             item.user_properties += figures(
                 cluster.recordings[recordings:]
-            )  # its teardown's report is the one told
+            )  # JUnit takes the properties from the teardown report
         if report.failed:
             keeps = bool(item.config.getoption("ha_keep"))
             cluster.keep = cluster.keep or keeps
@@ -369,7 +374,7 @@ def pytest_runtest_makereport(
 
 
 def _again(item: pytest.Item, cluster: OwnCluster, keeps: bool) -> list[str]:
-    """Return the commands that keep a failing test's cluster, or look at the one that was kept."""
+    """Return the commands that inspect a failed test's cluster or, if it is not kept, rerun the test and keep it."""
     lab = shlex.quote(cluster.name)
     if _lab(item.config) or keeps:
         return [f"inspect   outlast status --lab {lab}; outlast psql --lab {lab}; outlast down --lab {lab}"]
@@ -377,7 +382,7 @@ def _again(item: pytest.Item, cluster: OwnCluster, keeps: bool) -> list[str]:
 
 
 def _names(mark: pytest.Mark) -> bool:
-    """Whether a parametrize mark chooses the cluster itself."""
+    """Return whether a ``parametrize`` mark parametrizes the ``ha_cluster`` fixture."""
     names = mark.args[0] if mark.args else mark.kwargs.get("argnames", "")
     return FIXTURE in ([name.strip() for name in names.split(",")] if isinstance(names, str) else names)
 
@@ -441,7 +446,7 @@ def _quoted(value: str) -> str:
 
 
 def _wanted(given: object, config: pytest.Config) -> ClusterRequest:
-    """Return what was asked for: by the marker, by a parameter of one's own, or by ha_cluster of the ini file."""
+    """Return the requested cluster: from the marker or the fixture's parameter, or else from the ini file."""
     if isinstance(given, ClusterRequest):
         return given
     if isinstance(given, str):
@@ -495,7 +500,7 @@ def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
 
         is_own = _lab(config) and not config.getoption("ha_attach")
         require_loaded(settings, lookup.attach(_lab(config), lookup.LOOK).spec if is_own else None)
-    # Unlike the other settings, this one is not about the cluster, so it holds on one that is up already.
+    # Unlike the other settings, fast_forward configures faults, so it also applies to a running cluster.
     faults = {key: settings[key] for key in ("fast_forward",) if key in settings}
     if file := config.getoption("ha_attach"):
         if faults.get("fast_forward") not in (None, False, "off"):
@@ -537,7 +542,7 @@ def _limits(config: pytest.Config) -> Limits:
 
 @contextlib.contextmanager
 def _alone(config: pytest.Config) -> Iterator[None]:
-    """Have a lab that is up to ourselves: workers of pytest-xdist, and other runs, take turns."""
+    """Lock an existing lab, so that pytest-xdist workers and other test runs use it one at a time."""
     lab = _lab(config)
     if lab is None or config.getoption("ha_attach"):  # an attached cluster has a lock of its own
         yield
@@ -549,7 +554,7 @@ def _alone(config: pytest.Config) -> Iterator[None]:
 
 
 def _cluster_of(item: pytest.Item) -> Cluster | None:
-    """Return the cluster that a test uses, itself or by a fixture of its own; None when it uses none."""
+    """Return the cluster that a test uses directly or through another fixture, or None if it uses none."""
     cluster = getattr(item, "funcargs", {}).get(FIXTURE)
     return cluster if cluster is not None and "outlast.api" in sys.modules else None
 

@@ -108,7 +108,7 @@ class _Entry(NamedTuple):
 
 
 _LOADED: Final[dict[str, dict[str, Any]]] = {}
-"""By kind, the parts that were imported or assigned. All registries of one kind share them."""
+"""The parts that have been imported or assigned, by kind. All registries of the same kind share them."""
 
 
 class Registry(MutableMapping[str, PartT], Generic[PartT]):
@@ -151,7 +151,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     def __iter__(self) -> Iterator[str]:
         built_in = _built_in_entries(self.kind)
-        yield from built_in  # before entry points are read: a search may end here
+        yield from built_in  # first, so that a caller that stops early avoids reading entry points
         yield from [name for name in {**self._entries(), **self._loaded} if name not in built_in]
 
     def __len__(self) -> int:
@@ -162,7 +162,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         return [part for _, part in self.items()]
 
     def items(self) -> list[tuple[str, PartT]]:  # type: ignore[override]
-        """Return the name and the part of everything that can be imported."""
+        """Return a (name, part) pair for every part that can be imported."""
         found = []
         for name in self:
             try:
@@ -186,7 +186,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     @contextmanager
     def skip_if_broken(self, name: str) -> Iterator[None]:
-        """Turn an exception into a warning if the part is another package's. For loops that ask every part."""
+        """Turn an exception into a warning if the part is from a third-party plugin. Use it in loops over all parts."""
         try:
             yield
         except Exception as error:
@@ -226,7 +226,10 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
 
 def missing_members(part: object, base: type) -> list[str]:
-    """Return what a part lacks: attributes that its base declares without a default, and members of a protocol."""
+    """Return the required members that a part lacks.
+
+    These are the attributes that ``base`` declares without a default and, if it is a protocol, its methods.
+    """
     required: dict[str, object] = {}
     for declaring in reversed(base.__mro__):
         required |= {name: None for name in get_annotations(declaring) if not hasattr(base, name)}
@@ -259,7 +262,7 @@ def built_in_plugins() -> tuple[LoadedPlugin, ...]:
 @cache
 def installed_plugins() -> tuple[LoadedPlugin, ...]:
     """Return the plugins of other packages, sorted by name. One that cannot be loaded is left out with a warning."""
-    from importlib.metadata import entry_points  # here: slow to import, and most commands do without it
+    from importlib.metadata import entry_points  # imported late, because it is slow and seldom needed
 
     found = []
     for point in sorted(entry_points(group=ENTRY_POINT_GROUP), key=lambda point: point.name):
@@ -354,13 +357,13 @@ def _one_line(error: BaseException) -> str:
 @cache
 def warn_once(line: str) -> None:
     """Log a warning, once. Python prints it on stderr unless the program has set up logging."""
-    import logging  # here: load workers do without it
+    import logging  # imported late, because workload processes do not need it
 
     logging.getLogger(ENTRY_POINT_GROUP).warning("warning: %s", line)
 
 
 def _stub_exports(module: str, file: str) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
-    """Return a ``__getattr__`` and a ``__dir__`` that offer each ``from MODULE import NAME`` of a module's stub."""
+    """Return a module's ``__getattr__`` and ``__dir__``, which lazily export the names that its stub imports."""
     lines = Path(file).with_suffix(".pyi").read_text(encoding="utf-8").splitlines()
     homes = {line.split()[3]: line.split()[1] for line in lines if line.startswith("from ")}
 

@@ -6,12 +6,12 @@ import codecs
 from typing import Final
 
 HEAD_BYTES: Final = 4
-"""How much of a file ``detect_encoding`` needs."""
+"""The number of bytes that ``detect_encoding`` needs from the start of a file."""
 
 SAVE_AS_UTF8: Final = "save the file as UTF-8"
 
 _BY_MARK: Final = (
-    (codecs.BOM_UTF32_LE, "utf-32"),  # before UTF-16, whose mark it begins with
+    (codecs.BOM_UTF32_LE, "utf-32"),  # checked first, because it starts with the UTF-16 mark
     (codecs.BOM_UTF32_BE, "utf-32"),
     (codecs.BOM_UTF16_LE, "utf-16"),
     (codecs.BOM_UTF16_BE, "utf-16"),
@@ -21,8 +21,8 @@ _BY_MARK: Final = (
 def detect_encoding(head: bytes) -> str:
     """Return the codec for a file that begins with these bytes. The codec removes a byte order mark.
 
-    Windows PowerShell's ``>`` writes UTF-16. Without a mark it shows by its zero bytes, because every format that
-    Outlast reads begins with ASCII.
+    Windows PowerShell's ``>`` writes UTF-16. Without a byte order mark, UTF-16 is recognised by its zero
+    bytes, because every format that Outlast reads begins with ASCII.
     """
     for mark, codec in _BY_MARK:
         if head.startswith(mark):

@@ -1,4 +1,4 @@
-"""The question that faults, systems and services all answer: why can this not be used here?"""
+"""The base class through which faults, systems and services report why they cannot be used."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ _NAMES = frozenset({"unavailable_reason", "available"})
 
 
 class MayBeUnavailable(Generic[SubjectT]):
-    """Has ``unavailable_reason``, also under its older name ``available``.
+    """Provides ``unavailable_reason`` and its older alias ``available``.
 
-    A subclass may override either name. Both then lead to its method, also through ``super()``.
+    A subclass may override either name. Both names then call the override, including through ``super()``.
     """
 
     def __init_subclass__(cls) -> None:

@@ -1,7 +1,7 @@
-"""Units and small value types that every part shares.
+"""Shared units and small value types, and the functions that parse them.
 
-Durations are floats in seconds where a person writes or reads them (``outage_s``) and integers in
-nanoseconds where they are measured (``at_ns``). Sizes are bytes. The unit is always the last word of a name.
+Durations that the user writes or reads are floats in seconds (``outage_s``). Measured times are integers in
+nanoseconds (``at_ns``). Sizes are in bytes. The unit is always the last word of a name.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def parse_duration_s(text: str | int | float) -> float:
         return float(text)
     written = text.strip()
     if re.fullmatch(_NUMBER, written):
-        return parse_duration_s(float(written))  # float() may say inf
+        return parse_duration_s(float(written))  # float() can overflow to inf
     parts = []
     end = 0
     while (part := _DURATION_PART.match(written, end)) and part[2] != "M" and part[2].lower() in _SECONDS:
@@ -68,7 +68,7 @@ def parse_duration_s(text: str | int | float) -> float:
 
 
 def _duration_advice(text: str) -> str:
-    """Return what to write instead of a text that is not a duration."""
+    """Return a hint on how to correct an invalid duration."""
     if clock := re.fullmatch(r"(\d{1,3}):(\d\d)", text):
         return f"write {clock[1]}m{clock[2]}s or {clock[1]}h{clock[2]}m"
     if re.search(r"\d,\d", text):
@@ -84,16 +84,16 @@ def as_switch(value: object) -> object:
 
 
 def as_number(value: object) -> object:
-    """Return the number for a quoted one such as ``"16"``, and any other value unchanged."""
+    """Convert a numeric string such as ``"16"`` to a number, and return any other value unchanged."""
     if isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,18}(\.[0-9]{1,18})?", value.strip()):
         return float(value) if "." in value else int(value)
     return value
 
 
 def as_share(value: object) -> object:
-    """Return the share of 1 for a percentage such as ``"99.9%"``, and any other value unchanged."""
+    """Convert a percentage such as ``"99.9%"`` to a fraction, and return any other value unchanged."""
     if isinstance(value, str) and (percent := re.fullmatch(rf"({_NUMBER})\s*%", value.strip())):
-        return float(f"{percent[1]}e-2")  # 99.9 / 100 is above 0.999 in binary
+        return float(f"{percent[1]}e-2")  # in floating point, 99.9 / 100 is greater than 0.999
     return value
 
 
@@ -117,7 +117,7 @@ def parse_rate_per_s(text: str | int | float) -> float:
     match = _RATE.fullmatch(text.strip())
     if match is None or float(match["number"]) <= 0:
         raise ValueError(f"{_short(text)} is not a rate; write 500/s, 600/m or a number per second")
-    return parse_rate_per_s(float(match["number"]) / _SECONDS[match["unit"] or "s"])  # float() may say inf
+    return parse_rate_per_s(float(match["number"]) / _SECONDS[match["unit"] or "s"])  # may be inf
 
 
 def parse_lsn(text: str) -> Lsn:
@@ -134,5 +134,5 @@ def format_lsn(lsn: int) -> str:
 
 
 def _short(text: str) -> str:
-    """Return a text as an error quotes it."""
+    """Quote a text for an error message, truncating it if it is long."""
     return repr(text if len(text) <= _QUOTED_MAX else f"{text[:_QUOTED_MAX]}…")
