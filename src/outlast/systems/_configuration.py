@@ -1,4 +1,4 @@
-"""How a system tells a run which of its files to store as configuration."""
+"""Identifies the configuration files of a cluster or service, so that a run can store them."""
 
 from __future__ import annotations
 

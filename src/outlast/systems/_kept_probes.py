@@ -1,7 +1,7 @@
-"""Lets probes that follow each other share their connections.
+"""Lets consecutive probes reuse their connections.
 
-An open connection hides a server that refuses new ones. So they are kept only inside ``keeping_probes``, which must
-not surround the decision that a cluster has recovered.
+An open connection would hide that a server refuses new ones. Connections are therefore kept only inside
+``keeping_probes``, and the check that a cluster has recovered must run outside it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,11 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class _Pool:
-    """is_open: false after the block, which the tasks that it has started may outlive."""
+    """The idle connections of one ``keeping_probes`` block.
+
+    Attributes:
+        is_open: False once the block has ended. Tasks that started in the block may still be running then.
+    """
 
     is_open: bool
     idle: dict[Hashable, _Closable] = field(default_factory=dict)
@@ -52,7 +56,11 @@ async def probe(
     ask: Callable[[C], Awaitable[T]],
     lost: type[Exception],
 ) -> T:
-    """Ask a server. If a kept connection raises ``lost``, the server may have restarted, so a new one is tried."""
+    """Run ``ask`` on a connection to a server, reusing an idle connection if there is one.
+
+    If a reused connection raises ``lost``, the server may have restarted, so the probe is retried on a new
+    connection.
+    """
     pool = _POOL.get(_Pool(is_open=False))
 
     async def over(connection: C) -> T:

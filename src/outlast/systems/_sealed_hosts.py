@@ -1,4 +1,4 @@
-"""What faults and commands must ask a cluster whose hosts Outlast did not lay out."""
+"""The capability through which faults and commands work on hosts that Outlast did not set up itself."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Final, Protocol, runtime_checkable
 from outlast.hosts.base import Lab
 
 ENTRY_PORT: Final = "entry point/"
-"""How the names of an entry point's published ports begin."""
+"""The prefix of the names under which an entry point's ports are published."""
 SHUTDOWN_S: Final = 300.0
-"""The longest wait for a host's services, which have timeouts of their own."""
+"""The longest time to wait for a host's services to stop. The services have timeouts of their own."""
 
 
 @runtime_checkable
@@ -23,11 +23,11 @@ class HasSealedHosts(Protocol):
         ...
 
     def has_manager(self, host: str) -> bool:
-        """Return whether one of them is a cluster manager."""
+        """Return whether one of a host's services is a cluster manager."""
         ...
 
     def dcs_program(self) -> str:
-        """Return the name of the DCS among them, or "" if there is none."""
+        """Return the name of the service that is the DCS, or "" if there is none."""
         ...
 
     def command_names(self, program: str) -> Sequence[str]:
@@ -35,7 +35,7 @@ class HasSealedHosts(Protocol):
         ...
 
     def root_of(self, host: str) -> Path:
-        """Return the top of a host's only file system. Do not follow links below it."""
+        """Return the root directory of a host's only file system. Do not follow symbolic links below it."""
         ...
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
@@ -57,7 +57,7 @@ class HasSealedHosts(Protocol):
     async def before_healing(
         self, fault: str, targets: Collection[str], params: Mapping[str, object]
     ) -> None:
-        """Have the next ``start_node`` start the services that this fault has ended, and no others."""
+        """Make the next ``start_node`` start only the services that this fault stopped."""
         ...
 
 

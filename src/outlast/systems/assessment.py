@@ -10,9 +10,10 @@ from outlast.config.drill import DrillSpec
 from outlast.history.assessment import FindingKind
 
 _REVIEW_KEY: Final = "review"
-"""Among a change's settings, it stands for the corrections of the errors that the review has found in the files.
+"""A key in a remedy's settings that means: correct the errors that the review found in the user's files.
 
-``review.RULE`` also corrects the warnings of that rule."""
+The key ``review.RULE`` also corrects the warnings of that rule.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,11 +23,14 @@ class FailureMode:
     Attributes:
         drill: Its ``name`` identifies the failure, and its ``title`` describes it.
         tolerated: Whether the cluster should keep its primary, so that a failover is a finding.
-        needs_failover: Whether the fault lasts so long that another node should take over before it is healed.
+        needs_failover: Whether the fault lasts so long that another node should take over before it is
+            healed.
         needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "".
         outlasts_limit: Whether its fault must last beyond the RTO, because healing would end the outage.
-        needs_rto: Whether it only causes a stall that the settings allow, so that just a stated RTO can judge it.
-        unseen_loop_s: How much later the manager may notice the fault, at a point of its loop that Outlast cannot see.
+        needs_rto: Whether the fault only causes a stall that the settings allow, so that it can be judged
+            only against an RTO that the user specified.
+        unseen_loop_s: How much later the manager might notice the fault, depending on where it is in its
+            loop. Outlast cannot observe that position.
     """
 
     drill: DrillSpec
@@ -58,7 +62,12 @@ class ObservedSymptom:
 
 @dataclass(frozen=True, slots=True)
 class Remedy:
-    """A change of settings, as keys of the cluster file that ``--set`` takes, and what the user gives up for it."""
+    """A change of settings that may remove a finding.
+
+    Attributes:
+        settings: The new values, keyed by the cluster file keys that ``--set`` accepts.
+        cost: What the user gives up by making the change.
+    """
 
     settings: Mapping[str, object]
     cost: str

@@ -1,8 +1,10 @@
-"""A running cluster, and its capabilities. ``system.py`` has the system that brings one up.
+"""The interface of a running cluster, and its optional capabilities. ``system.py`` defines how one is deployed.
 
-``Cluster`` is small. Whatever only some systems can do is a capability, a Protocol of its own; ``probes.py`` has more.
-A drill asks for one by name (``CAPABILITIES``), and is skipped with that reason on a cluster that lacks it.
-The shape follows Jepsen's db.clj: a minimal protocol and optional extras.
+``Cluster`` is deliberately small. Anything that only some systems can do is a capability with its own
+Protocol; ``probes.py`` defines more of them. A drill requires a capability by name (see ``CAPABILITIES``),
+and is skipped with that reason on a cluster that lacks it.
+
+The design follows Jepsen's db.clj: a minimal protocol and optional extras.
 """
 
 from __future__ import annotations
@@ -80,7 +82,7 @@ class RouteView:
 
 @dataclass(frozen=True, slots=True)
 class HealthCheck:
-    """How a balancer asks a node over HTTP whether it holds a role: OPTIONS path at port is answered with 200."""
+    """An HTTP health check for a load balancer. A node with the role answers ``OPTIONS path`` on ``port`` with 200."""
 
     port: int
     path: str
@@ -100,7 +102,7 @@ class ClusterView:
     paused: bool = False
 
     def node(self, name: str) -> NodeView:
-        """Return the node of that name. Raises KeyError."""
+        """Return the node with this name. Raises StopIteration if there is none."""
         return next(node for node in self.nodes if node.name == name)
 
     @property
@@ -171,13 +173,13 @@ class HasPrimary(Protocol):
     """Has one node that takes writes."""
 
     async def primary(self) -> str | None:
-        """Return the primary's name, None while there is none."""
+        """Return the primary's name, or None if there is no primary."""
         ...
 
 
 @runtime_checkable
 class HasServers(Protocol):
-    """Has PostgreSQL servers that Outlast can connect to, past all routes and network faults."""
+    """Has PostgreSQL servers that Outlast can connect to directly, bypassing routes and network faults."""
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
@@ -204,7 +206,7 @@ class HasContents(Protocol):
         ...
 
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return what a member holds; None while it does not answer or has not applied position."""
+        """Return a member's contents, or None if it does not respond or has not yet applied ``position``."""
         ...
 
 
@@ -239,9 +241,9 @@ class Switchable(Protocol):
     """Can move its primary on demand."""
 
     async def switchover(self, target: str | None) -> str:
-        """Move a healthy primary to target (None: the manager's choice) and return the new one.
+        """Switch over from a healthy primary to ``target``, and return the new primary's name.
 
-        Raises ClusterError when the manager refuses.
+        If ``target`` is None, the manager chooses. Raises ClusterError if the manager refuses.
         """
         ...
 
@@ -268,7 +270,7 @@ class HasCandidates(Protocol):
         ...
 
     async def set_candidate(self, node: str, on: bool) -> None:
-        """Allow or forbid a node's promotion, and wait until the cluster knows. Raises ClusterError."""
+        """Allow or forbid a node's promotion, and wait until the change takes effect. Raises ClusterError."""
         ...
 
 
@@ -302,9 +304,9 @@ class Reseedable(Protocol):
     """Can replace a standby's data by a new copy of the primary's."""
 
     async def reseed(self, node: str) -> None:
-        """Replace all data of a node, whether or not its server runs, and return once it streams again.
+        """Replace all data of a node, whether or not its server is running, and wait until it streams again.
 
-        Raises ClusterError, before anything is touched, for the primary and while there is none.
+        If the node is the primary, or there is no primary, this raises ClusterError and changes nothing.
         """
         ...
 
@@ -350,7 +352,7 @@ class Pausable(Protocol):
     """Has a manager whose automatic actions can be paused."""
 
     async def set_paused(self, on: bool) -> None:
-        """Pause or resume the manager, and wait until every reachable node knows. Raises ClusterError."""
+        """Pause or resume the manager, and wait until every reachable node has the change. Raises ClusterError."""
         ...
 
 
@@ -365,16 +367,22 @@ class HasLeaderRecord(Protocol):
 
 @runtime_checkable
 class OperatedByHand(Protocol):
-    """Leaves work to an operator: a failover where there is no manager, or taking a former primary back."""
+    """Needs an operator for some tasks, such as failing over without a manager or rejoining a former primary."""
 
     async def operate(self, say: Progress) -> None:
-        """Act as the operator until cancelled, and report each action to say. The outage model allows for this."""
+        """Act as the operator until cancelled, and report each action to ``say``.
+
+        The outage model includes the time that the operator takes.
+        """
         ...
 
 
 @runtime_checkable
 class HasHealthChecks(Protocol):
-    """Its nodes report their role to a balancer over HTTP. Without this, a program of Outlast's asks the servers."""
+    """Has nodes that report their role to a load balancer over HTTP.
+
+    Without this capability, a helper program of Outlast's queries the servers instead.
+    """
 
     def health_check(self, role: Role) -> HealthCheck:
         """Return the check that only nodes of a role (primary, standby) pass."""
@@ -395,7 +403,7 @@ class HasConsensus(HasLeaderRecord, Protocol):
     """Keeps its leadership in a consensus store."""
 
     async def dcs_leader(self) -> str | None:
-        """Return the node that leads the store, None while there is none."""
+        """Return the node that leads the consensus store, or None if it has no leader."""
         ...
 
 

@@ -1,4 +1,4 @@
-"""Programs that a user has built, and names in a cluster's ``bin``."""
+"""Locates the user's own builds of programs, which a cluster file lists under ``bin``."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ from outlast.systems.registry import system
 
 
 def own_program(spec: ClusterSpec, name: str) -> Path | None:
-    """Return the user's build of a program, None when there is none. Raises UnavailableError when it is not there.
+    """Return the path of the user's build of a program, or None if ``bin`` does not list the program.
 
-    ``bin`` names the program itself, its folder, or the prefix or virtual environment that it is installed in.
+    An entry in ``bin`` may be the program itself, its directory, or the prefix or virtual environment in
+    which it is installed. Raises UnavailableError if no such executable is found there.
     """
     if name not in spec.bin:
         return None
@@ -36,12 +37,12 @@ def own_program(spec: ClusterSpec, name: str) -> Path | None:
 
 
 def program_of(spec: ClusterSpec, name: str) -> str:
-    """Return the path of a cluster's program: the user's build, else the usual one. Raises UnavailableError."""
+    """Return the path of the user's build of a program, or else of the installed one. Raises UnavailableError."""
     return str(own_program(spec, name) or program(name, spec.image))
 
 
 def builds_in_use(spec: ClusterSpec) -> list[str]:
-    """Return the names in ``bin`` that this cluster runs: a suite gives all of them to every system."""
+    """Return the names in ``bin`` that this cluster runs. A suite passes the same ``bin`` to every system."""
     if not spec.bin:
         return []
     kind = system(spec.system)
@@ -49,9 +50,11 @@ def builds_in_use(spec: ClusterSpec) -> list[str]:
 
 
 def build_folders(spec: ClusterSpec) -> list[str]:
-    """Return the folders that hosts must see to run the builds. Raises UnavailableError for one that is not there.
+    """Return the directories that must be visible on the hosts for the builds to run.
 
-    For each that is all of its second-level folder, such as /tmp/work: libraries and sources may lie anywhere in it.
+    For each build, this is the entire second-level directory that contains it, such as /tmp/work, because its
+    libraries and sources may be anywhere below that. Raises UnavailableError if a build is missing, or is in
+    a directory that hosts cannot see.
     """
     paths = [path for name in spec.bin if (path := own_program(spec, name))]
     folders = [str(Path(*place.parent.parts[:3])) for path in paths for place in (path, path.resolve())]
@@ -65,7 +68,7 @@ def build_folders(spec: ClusterSpec) -> list[str]:
 
 
 async def printed_version(label: str, spec: ClusterSpec, name: str) -> dict[str, str]:
-    """Return ``{label: version}`` for the cluster's program of that name; nothing if it is missing or prints none."""
+    """Return ``{label: version}`` for one of the cluster's programs, or {} if it is missing or prints no version."""
     try:
         return await version_at(label, program_of(spec, name), spec.image)
     except UnavailableError:
@@ -73,14 +76,18 @@ async def printed_version(label: str, spec: ClusterSpec, name: str) -> dict[str,
 
 
 async def version_at(label: str, path: str, image: str | None) -> dict[str, str]:
-    """Return ``{label: version}`` from a program's ``--version``, or nothing. image: None for this machine."""
+    """Return ``{label: version}`` from a program's ``--version`` output, or {} if that contains no version.
+
+    Args:
+        image: The image that contains the program, or None for a program on this machine.
+    """
     printed = await asyncio.to_thread(self_description, path, "--version", image)
     number = re.search(r"\d+\.\d+(\.\d+)*", printed)
     return {label: number[0]} if number is not None else {}
 
 
 def describe_build(path: Path) -> str:
-    """Return a program's path, with the present commit of the Git checkout that it lies in, if there is one."""
+    """Return a program's path and, if it is inside a Git checkout, the checkout's current commit."""
     argv = ["git", "-C", str(path.parent), "describe", "--always", "--dirty", "--long"]
     try:
         done = subprocess.run(

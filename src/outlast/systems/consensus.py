@@ -1,8 +1,8 @@
 """The base class of clusters whose members elect a leader among themselves.
 
-Reports use the same terms for all systems: the leader is the ``primary``, its followers are ``standby``, the
-term is the timeline and the commit index the LSN. A subclass defines how a member is probed, started, and told to
-hand over.
+Reports use the same terms for all systems: the leader is the ``primary``, each follower is a ``standby``, the
+term is the timeline, and the commit index is the LSN. A subclass defines how to probe a member, start it, and
+transfer leadership.
 """
 
 from __future__ import annotations
@@ -19,28 +19,28 @@ from outlast.systems.wait import wait_for
 
 
 class ConsensusCluster(MemberCluster):
-    """Members that agree by Raft. They need neither a manager nor a separate consensus store."""
+    """A cluster whose members reach consensus with Raft. It needs neither a manager nor a separate DCS."""
 
     majority_commits = True
 
     @abstractmethod
     async def start_server(self, node: NodeSpec) -> None:
-        """Start a member's process on its host, which is on."""
+        """Start a member's process. Its host is already powered on."""
 
     @abstractmethod
     async def transfer(self, leader: NodeSpec, target: NodeSpec) -> None:
-        """Ask the leader to hand over to target. Raises OSError, ClusterError."""
+        """Ask the leader to transfer leadership to ``target``. Raises OSError or ClusterError."""
 
     @abstractmethod
     async def takes_writes(self) -> str:
-        """Return "" when a majority confirms a leader, else what was seen."""
+        """Return "" if a majority confirms a leader, or else a description of the current state."""
 
     @abstractmethod
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return what a member holds, None while it has not applied position."""
+        """Return a member's contents, or None if it has not yet applied ``position``."""
 
     async def start_process(self, node: NodeSpec, process: str) -> None:
-        """Start a member's one process."""
+        """Start the server, which is a member's only process."""
         await self.start_server(node)
 
     async def dcs_leader(self) -> str | None:
@@ -48,7 +48,7 @@ class ConsensusCluster(MemberCluster):
         return await self.primary()
 
     async def leader_record(self) -> str | None:
-        """Return the leader whom a majority follows in one term, None while there is none."""
+        """Return the leader that a majority follows in the same term, or None if there is none."""
         looks = [look for look in (await self._looks()).values() if look is not None and look.leader]
         votes: dict[tuple[str, int], int] = {}
         for look in looks:
@@ -66,7 +66,7 @@ class ConsensusCluster(MemberCluster):
         return look.committed
 
     async def switchover(self, target: str | None) -> str:
-        """Have the leader hand over to target, by default to the first healthy follower; return the new leader."""
+        """Transfer leadership to ``target``, by default the first healthy follower, and return the new leader."""
         view = await self.view()
         leader = view.primary
         if leader is None:

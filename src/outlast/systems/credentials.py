@@ -1,4 +1,4 @@
-"""Passwords, generated for each lab, kept in files that only their owner can read."""
+"""Generates each lab's passwords, and stores them in files that only their owner can read."""
 
 from __future__ import annotations
 
@@ -34,12 +34,15 @@ class Credentials:
 
 
 def choose(folder: Path, passwords: Mapping[str, str]) -> None:
-    """Keep a person's own passwords, by user, for the generate of a lab in folder that is still to be deployed."""
+    """Store the user's own passwords, keyed by user name, before the lab in ``folder`` is deployed.
+
+    ``generate`` then keeps them instead of creating new ones.
+    """
     _write(folder / FILE, json.dumps(dict(passwords)))
 
 
 def generate(folder: Path, users: Iterable[str]) -> Credentials:
-    """Make a password for each user that has none yet and write them below folder, mode 0600."""
+    """Generate a password for each user that has none yet, and store the passwords in ``folder`` with mode 0600."""
     chosen = load(folder).passwords if (folder / FILE).exists() else {}
     passwords = {user: chosen.get(user) or secrets.token_urlsafe(18) for user in users}
     _write(folder / FILE, json.dumps(passwords))
@@ -51,7 +54,7 @@ def generate(folder: Path, users: Iterable[str]) -> Credentials:
 
 
 def load(folder: Path) -> Credentials:
-    """Read what generate wrote. Raises HostError when there is nothing to read."""
+    """Read the credentials that ``generate`` stored. Raises HostError if they cannot be read."""
     try:
         return Credentials(json.loads((folder / FILE).read_text()), folder / PASSFILE)
     except (OSError, ValueError) as error:
@@ -59,7 +62,7 @@ def load(folder: Path) -> Credentials:
 
 
 def _escaped(text: str) -> str:
-    """Return a field of a libpq password file."""
+    """Escape a field for a libpq password file."""
     return text.replace("\\", "\\\\").replace(":", "\\:")
 
 

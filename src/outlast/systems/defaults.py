@@ -1,6 +1,6 @@
-"""A program's real defaults, and the comparison with what a lab renders for it.
+"""Compares the settings that a lab renders for a program with the program's own defaults.
 
-Systems and services supply both through their method ``rendered_settings``.
+Systems and services supply both through their ``rendered_settings`` method.
 """
 
 from __future__ import annotations
@@ -36,9 +36,11 @@ class DefaultsTable:
     """A program's default settings.
 
     Attributes:
-        defaults: By setting; "" for one that is unset. A numbered setting (backend_weight0) has no number here.
+        defaults: The default of each setting, or "" if it is unset by default. A numbered setting, such as
+            backend_weight0, is listed without its number.
         failover: The settings that affect a failover, the most important first.
-        wiring: A pattern for the names of addresses, paths and logins, which every installation must set.
+        wiring: A regular expression for the names of settings that every installation must set, such as
+            addresses, paths and logins. They are not reported as differences.
         rank: Programs of a lower rank are listed first.
     """
 
@@ -58,7 +60,10 @@ class RenderedSettings:
     stated: Collection[str] = ()
 
     def differences(self) -> list[SettingDifference]:
-        """Return the values that are neither wiring nor the default; those that affect a failover first."""
+        """Return the settings that differ from their defaults, with those that affect a failover first.
+
+        Settings that match the table's ``wiring`` are omitted.
+        """
         table, found = self.table, []
         ranks = {name: rank for rank, name in enumerate(table.failover)}
         for name in sorted(self.values, key=lambda name: ranks.get(self._key(name), len(ranks))):

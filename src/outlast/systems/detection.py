@@ -1,4 +1,4 @@
-"""The capability behind fast-forward: a manager can be told at once what it would find out by a timeout."""
+"""The capability behind fast-forward: making a manager notice a dead node without waiting for its timeout."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Protocol, runtime_checkable
 
 @runtime_checkable
 class SkipsDetection(Protocol):
-    """Detects a dead node by a timeout that can be ended from outside, without changing the manager."""
+    """Detects a dead node by a timeout that Outlast can expire early, without modifying the manager."""
 
     async def skip_detection(self, node: str) -> str:
         """Make the manager treat a powered-off node as timed out, and return what was done, in a few words.

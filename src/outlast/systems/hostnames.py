@@ -1,4 +1,4 @@
-"""The setting ``hostnames``: members advertise their names instead of their addresses, and look each other up."""
+"""Implements the ``hostnames`` setting, with which members advertise and resolve names instead of IP addresses."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from outlast.hosts.agent import resolver
 from outlast.hosts.base import Host, Program
 
 DNS: Final = "dns"
-"""The kind of service that answers for the names."""
+"""The kind of service that resolves the names."""
 MOUNT_TIMEOUT_S: Final = 10.0
 
 
 def advertised(spec: ClusterSpec, node: NodeSpec) -> str:
-    """Return what other members are told to connect to."""
+    """Return the address or host name that a node advertises to the other members."""
     return node.address if spec.hostnames == "off" else node.name
 
 
 def illegal_hostnames(spec: ClusterSpec) -> str:
-    """Say why a cluster cannot go by names; "" when it can, or does not."""
+    """Return why the cluster's ``hostnames`` setting is invalid, or "" if it is valid or off."""
     if spec.hostnames == "off":
         return ""
     if spec.tls:
@@ -31,7 +31,7 @@ def illegal_hostnames(spec: ClusterSpec) -> str:
 
 
 def resolver_files(spec: ClusterSpec) -> dict[str, bytes]:
-    """Return a node's hosts file and resolv.conf by their paths below its folder; {} where it goes by addresses."""
+    """Return a node's hosts file and resolv.conf, keyed by path in its directory, or {} if ``hostnames`` is off."""
     if spec.hostnames == "off":
         return {}
     listed = spec.nodes if spec.hostnames == "files" else ()
@@ -41,7 +41,7 @@ def resolver_files(spec: ClusterSpec) -> dict[str, bytes]:
 
 
 async def use_resolver_files(spec: ClusterSpec, host: Host) -> None:
-    """Put resolver_files in force on a host that is on; safe to call again. Raises HostError."""
+    """Mount the ``resolver_files`` on a running host. It is safe to call this again. Raises HostError."""
     if spec.hostnames == "off":
         return
     program = Program("resolver", [f"{resolver.__name__}:main"], "log/resolver.log", module=True)

@@ -1,6 +1,8 @@
-"""HTTP/1.1, as all of Outlast speaks it: load clients and pollers over kept connections, others one request each.
+"""Outlast's HTTP/1.1 client.
 
-One connection, one request at a time. docs/contributing/design-notes.md says why no library is used.
+Workload clients and pollers use persistent connections, and other callers open a connection for each request.
+A connection carries one request at a time. docs/contributing/design-notes.md explains why no library is used.
+
 Source: RFC 9112.
 """
 
@@ -36,30 +38,39 @@ class Dialer(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Secured:
-    """Leads to those servers of a lab that speak TLS when the lab has it."""
+    """A ``Dialer`` for servers that use TLS if the lab has TLS enabled."""
 
     lab: Lab
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
-        """See Dialer."""
+        """Return a plain TCP connection. ``request`` performs the TLS handshake."""
         return await self.lab.dial(address, port, timeout_s)
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """An HTTP answer. body: parsed JSON, or the text when it is none. raw: as it came."""
+    """An HTTP response.
+
+    Attributes:
+        body: The parsed JSON, or the decoded text if the body is not JSON.
+        raw: The body as it was received.
+    """
 
     status: int
     body: object
     raw: bytes = b""
 
     def field(self, name: str) -> object:
-        """Return a field of a JSON object, None when there is none."""
+        """Return a field of the body, or None if the body is not a JSON object or lacks the field."""
         return self.body.get(name) if isinstance(self.body, Mapping) else None
 
 
 class HttpConnection:
-    """A connection to a server. name: ``host:port``."""
+    """A connection to an HTTP server.
+
+    Attributes:
+        name: The server's ``host:port``.
+    """
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, name: str) -> None:
         self._reader = reader
@@ -68,13 +79,13 @@ class HttpConnection:
 
     @classmethod
     async def open(cls, host: str, port: int, *, tls: bool | ssl.SSLContext = False) -> HttpConnection:
-        """Connect. Raises OSError, for a certificate that does not hold too."""
+        """Connect to a server. Raises OSError if the connection or the certificate verification fails."""
         reader, writer = await asyncio.open_connection(host, port, limit=HEAD_BYTES_MAX, ssl=tls or None)
         return cls(reader, writer, f"{host}:{port}")
 
     @classmethod
     async def over(cls, sock: socket.socket, name: str, tls: ssl.SSLContext | None = None) -> HttpConnection:
-        """Speak over a socket that is connected already; it is closed with this connection."""
+        """Wrap a socket that is already connected. Closing the connection closes the socket."""
         reader, writer = await asyncio.open_connection(
             sock=sock, limit=HEAD_BYTES_MAX, ssl=tls, server_hostname=name.rpartition(":")[0] if tls else None
         )
@@ -83,7 +94,7 @@ class HttpConnection:
     async def request(
         self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None
     ) -> tuple[int, bytes]:
-        """Send a request and return status and body. Raises OSError, also for an answer that is no HTTP."""
+        """Send a request, and return the status and the body. Raises OSError, also for an invalid response."""
         more = "".join(f"{key}: {value}\r\n" for key, value in headers.items()) if headers else ""
         head = f"{method} {path} HTTP/1.1\r\nHost: {self.name}\r\n{more}Content-Length: {len(body)}\r\n\r\n"
         self._writer.write(head.encode() + body)
@@ -109,7 +120,7 @@ class HttpConnection:
             if length > BODY_BYTES_MAX:
                 raise ValueError(f"the response body is too large ({length:,} bytes)")
             return await self._reader.readexactly(length)
-        parts: list[bytes] = []  # it ends where the connection does
+        parts: list[bytes] = []  # without a length, the body ends when the connection closes
         size = 0
         while part := await self._reader.read(HEAD_BYTES_MAX):
             parts.append(part)
@@ -130,8 +141,7 @@ class HttpConnection:
         return b"".join(parts)
 
     def close(self) -> None:
-        """Drop the connection."""
-        self._writer.transport.abort()  # an orderly end of TLS would wait for the server
+        self._writer.transport.abort()  # a clean TLS shutdown would wait for the server
 
 
 _IDLE: Final[ContextVar[dict[tuple[Dialer | None, str, int], HttpConnection]]] = ContextVar("idle")
@@ -139,9 +149,9 @@ _IDLE: Final[ContextVar[dict[tuple[Dialer | None, str, int], HttpConnection]]] =
 
 @contextlib.contextmanager
 def keep_alive() -> Iterator[None]:
-    """Have ``request`` reuse its connections within a with block, also in tasks that begin and end in it.
+    """Make ``request`` reuse connections within a ``with`` block, including in tasks that start and end in it.
 
-    Only for requests that change nothing: one is sent again when the server has closed the connection meanwhile.
+    Use it only for read-only requests, because a request is sent again if it fails on a reused connection.
     """
     token = _IDLE.set({})
     try:
@@ -162,13 +172,18 @@ async def request(
     body: object = None,
     user: tuple[str, str] | None = None,
 ) -> Answer:
-    """Send one request and return the answer; outside ``keep_alive`` over a connection of its own.
+    """Send one request and return the response. Outside ``keep_alive``, each request opens a new connection.
 
-    lab: whose gate connects; None connects from where this program runs. at: address and port. timeout_s: for all of
-    it, connecting included. body: bytes as they are, anything else as JSON. user: (name, password), sent as basic
-    authentication (RFC 7617).
+    Args:
+        lab: Connects to an address inside a lab. If it is None, this process connects directly.
+        at: The server's address and port.
+        timeout_s: The timeout for the entire request, including connecting.
+        body: Bytes are sent unchanged, and any other value except None is sent as JSON.
+        user: The name and password for basic authentication (RFC 7617).
 
-    Raises OSError (TimeoutError among them) when nobody answers in time, and for what is no HTTP.
+    Raises:
+        OSError: The connection failed, the request timed out (TimeoutError), or the response is not valid
+            HTTP.
     """
     idle, server = _IDLE.get(None), (lab, *at)
 
@@ -199,9 +214,14 @@ async def fetch(
     user: tuple[str, str] | None = None,
     context: ssl.SSLContext | None = None,
 ) -> Answer:
-    """Send one request to a URL, from where this program runs, as ``request`` does. Raises ValueError, too.
+    """Send one request directly to a URL. Arguments and errors are otherwise the same as for ``request``.
 
-    context: for an https URL; by default the system's authorities are trusted.
+    Args:
+        context: The TLS context for an https URL. By default, the system's certificate authorities are
+            trusted.
+
+    Raises:
+        ValueError: The URL is not an HTTP or HTTPS URL.
     """
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.hostname:
@@ -223,7 +243,7 @@ async def _exchange(
     *,
     keep: bool = False,
 ) -> Answer:
-    """Send a request and close the connection, unless it is to be kept and the whole answer came."""
+    """Send a request, and then close the connection unless ``keep`` is set and the request succeeded."""
     headers = {} if keep else {"Connection": "close"}
     if body is not None and not isinstance(body, bytes):
         headers["Content-Type"] = "application/json"

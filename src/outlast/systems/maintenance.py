@@ -1,6 +1,7 @@
-"""Which nodes a person has taken out to work on, for systems whose manager has no word for it.
+"""Tracks which nodes are in maintenance, for systems whose manager has no such state.
 
-A mark in the host's folder, so that every process of the tool knows of it, and a host that loses its power keeps it.
+The state is a marker file in the host's directory, so that every Outlast process sees it and it survives a
+power loss of the host.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from outlast.hosts.base import Host
 
 MARK: Final = "maintenance"
 STATE: Final = "maintenance"
-"""The state of such a node in a view."""
+"""The state that a ``NodeView`` shows for a node in maintenance."""
 
 
 def is_out(host: Host) -> bool:
@@ -20,10 +21,10 @@ def is_out(host: Host) -> bool:
 
 
 async def take_out(host: Host) -> None:
-    """Mark a node; its processes are the caller's to stop, after."""
+    """Mark a node as in maintenance. The caller stops its processes afterwards."""
     await host.put(MARK, b"")
 
 
 def put_back(host: Host) -> None:
-    """Take the mark away; its processes are the caller's to start, after."""
+    """Remove a node's maintenance marker. The caller starts its processes afterwards."""
     (host.folder / MARK).unlink(missing_ok=True)

@@ -1,7 +1,8 @@
-"""Base classes for a system without SQL whose members can each be asked what they are.
+"""Base classes for non-SQL systems whose members can each be probed for their role and position.
 
-They fit a primary with replicas, such as Redis with Sentinel; ``consensus.py`` adds what groups that elect share.
-A cluster defines ``ask`` and ``start_process``, and its system needs no more than a name and that class.
+They suit a primary with replicas, such as Redis with Sentinel. ``consensus.py`` extends them for groups that
+elect a leader. A cluster class defines ``ask`` and ``start_process``, and its system needs only a name and
+that class.
 """
 
 from __future__ import annotations
@@ -34,15 +35,16 @@ LAG_ENTRIES_MAX: Final = 1000
 
 @dataclass(frozen=True, slots=True)
 class MemberLook:
-    """What a member reports about itself.
+    """The result of a probe: what a member reports about itself.
 
     Attributes:
-        leader: The name of the node that it follows, its own if it is the primary, "" if it knows none.
+        leader: The name of the node that it follows. This is its own name if it is the primary, and "" if it
+            knows of no leader.
         term: A number that grows with every change of primary. Reports show it as the timeline.
         committed: The newest position that it knows to be committed. Reports show it as the LSN.
         position: The newest position that it has applied.
-        state: The system's own word for its state.
-        trouble: Why it does not serve; "" if it does.
+        state: The system's own name for the member's state.
+        trouble: Why the member is unhealthy, or "" if it is healthy.
     """
 
     leader: str
@@ -78,7 +80,7 @@ class MemberCluster(ABC):
         self.credentials = credentials
         self.model = model or self.outage_model()
 
-    # What a subclass defines
+    # Methods for a subclass to define
 
     @abstractmethod
     async def ask(self, node: NodeSpec) -> MemberLook:
@@ -86,18 +88,18 @@ class MemberCluster(ABC):
 
     @abstractmethod
     async def start_process(self, node: NodeSpec, process: str) -> None:
-        """Start one of a node's processes, under that name. The host is on, and the process does not run."""
+        """Start one of a node's processes under the name ``process``. The host is on, and the process is stopped."""
 
     def outage_model(self) -> OutageModel:
         """Return the longest outage that the cluster's settings allow."""
         return OutageModel(MOVE_TIMEOUT_S, f"{self.spec.system} does not specify a failover time")
 
     async def takes_writes(self) -> str:
-        """Return "" once the cluster takes writes, or else what was seen."""
+        """Return "" if the cluster accepts writes, or else the reason why it does not."""
         return "" if await self.primary() else "the cluster has no leader"
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return how clients in the lab find the primary: by default, ``ADDRESS:PORT`` of all nodes with commas."""
+        """Return the routes to the primary. The default lists every node's ``ADDRESS:PORT``, separated by commas."""
         addresses = ",".join(f"{node.address}:{self.port}" for node in self.spec.nodes)
         return (RouteView(f"{self.spec.system}-primary", self.spec.system, addresses, None),)
 
@@ -154,7 +156,7 @@ class MemberCluster(ABC):
         return [info.pid for info in running if info.name == process and info.state != "Z"]
 
     async def start_node(self, node: str) -> None:
-        """Start those of a node's processes that do not run, its server first."""
+        """Start a node's processes that are not running, beginning with its server."""
         for process in reversed(self.process_names(node)):
             if not await self.process_ids(node, process):
                 await self.start_process(self.node(node), process)
@@ -165,7 +167,7 @@ class MemberCluster(ABC):
         return f"pid {pids[0]}" if pids else None
 
     async def restart(self, node: str) -> None:
-        """End a member with SIGTERM, start it, and wait until it follows or leads."""
+        """Stop a member's server with SIGTERM, start it again, and wait until it reports that it is healthy."""
         pids = await self.process_ids(node, self.process)
         await self.lab.hosts[node].signal(signal.SIGTERM, pids=pids)
 
@@ -215,11 +217,11 @@ MemberClusterT = TypeVar("MemberClusterT", bound=MemberCluster)
 
 
 class MemberSystem(System[MemberClusterT]):
-    """Brings up a ``MemberCluster``: one host for each node, with the server's port published.
+    """Deploys a ``MemberCluster`` with one host for each node, and publishes each server's port.
 
     Attributes:
-        preload: Python modules that the members' programs import, to be loaded once for all hosts.
-        users: Each gets a password that is generated for the lab.
+        preload: Python modules that the members' programs import. They are loaded once for all hosts.
+        users: The users for which the lab generates a password.
     """
 
     preload: tuple[str, ...] = ()

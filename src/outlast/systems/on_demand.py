@@ -1,4 +1,4 @@
-"""Class attributes that are imported when they are used, so that a drill does not load a system's export or doctor."""
+"""Lazily imported class attributes, so that a drill does not load a system's code for export or doctor."""
 
 from __future__ import annotations
 

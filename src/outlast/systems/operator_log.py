@@ -1,10 +1,11 @@
-"""Permits and records every action that Outlast takes for a cluster without being asked.
+"""Controls and records the operator actions that Outlast performs on a cluster automatically.
 
-Code that helps a cluster asks ``allows`` first and then calls ``record``. Both work on files in a folder: the lab's,
-or a host's for a script that runs there. So they also cover ``outlast heal`` in another terminal.
+Code that helps a cluster calls ``allows`` first and ``record`` afterwards. Both use files in the lab's
+directory or, for a script that runs on a host, in the host's directory. They therefore also cover
+``outlast heal`` in another terminal.
 
-A run's restrictions count only while it holds a lock beside them. A run that is killed leaves none behind.
-Pgpool-II's scripts import this module on every call, so it stays small.
+A run's restrictions apply only while the run holds the lock file next to them, so they end if the run is
+killed. Pgpool-II's scripts import this module on every call, so it must stay small.
 """
 
 from __future__ import annotations
@@ -32,12 +33,12 @@ LOCK_TIMEOUT_S: Final = 2.0
 
 @dataclass(slots=True)
 class Restrictions:
-    """What a run forbids.
+    """The operator actions that a run forbids.
 
     Attributes:
-        off: Actions that are turned off.
-        stopped: Members that a fault has stopped for good. Nothing is started on them or done for them.
-        powered_off: Those of them whose hosts also stay off.
+        off: The actions that are disabled.
+        stopped: The members that a fault has stopped permanently. No operator action is performed for them.
+        powered_off: The stopped members whose hosts also stay powered off.
     """
 
     off: list[str] = field(default_factory=list)
@@ -45,7 +46,7 @@ class Restrictions:
     powered_off: list[str] = field(default_factory=list)
 
     def write(self, folders: Iterable[Path]) -> None:
-        """Publish the restrictions in folders that ``restricted`` holds."""
+        """Write the restrictions to each directory. The caller must hold their locks through ``restricted``."""
         for folder in folders:
             write_atomic(folder / RESTRICTIONS_FILE, json.dumps(asdict(self)))
 
@@ -120,7 +121,7 @@ def recorded(folders: Iterable[Path], since_ns: int) -> tuple[OperatorAction, ..
     for folder in folders:
         with contextlib.suppress(OSError):  # no action yet, or a host's disk is gone
             for line in (folder / ACTIONS_FILE).read_text(errors="replace").splitlines():
-                with contextlib.suppress(ValueError):  # cut short by a loss of power
+                with contextlib.suppress(ValueError):  # a line may be truncated by a power loss
                     actions.append(OperatorAction(**json.loads(line)))
     until_ns = now_ns()  # a later time is from before the machine's last boot
     return tuple(

@@ -1,4 +1,4 @@
-"""Capabilities by which a cluster probes its own nodes, for the observer, the test of health and faults."""
+"""Capabilities with which a cluster probes its own nodes for the observer, for health checks and for faults."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from outlast.systems.base import ClusterView, NodeView, Role
 
 
 class ObservationSink(Protocol):
-    """The observer, as the probe of a node sees it."""
+    """The observer's interface for code that probes a node."""
 
     def note(self, seen: NodeObservation) -> None:
         """Record a node's state."""
@@ -26,13 +26,17 @@ class ObservationSink(Protocol):
         ...
 
     async def pause(self, *, may_slow_down: bool = False) -> None:
-        """Wait until the next probe is due. may_slow_down: wait longer while nothing changes."""
+        """Wait until the next probe is due.
+
+        Args:
+            may_slow_down: Whether the interval may grow while nothing changes.
+        """
         ...
 
 
 @runtime_checkable
 class Observable(Protocol):
-    """Probes each node by itself during a run. Any other cluster is observed through its view."""
+    """Probes its own nodes during a run. A cluster without this capability is observed through ``view``."""
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Report a node's state until cancelled. A node that does not answer is reported without a role."""
@@ -41,16 +45,20 @@ class Observable(Protocol):
 
 @runtime_checkable
 class ConfirmsHealth(Protocol):
-    """Can test that replication works. Any other cluster is healthy when its view is ready."""
+    """Can test that replication works. A cluster without this capability is healthy when its view is ready."""
 
     async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
-        """Return which node, other than those in without, does not get what the primary writes now; "" if all do."""
+        """Describe a node that is not receiving the primary's current writes, or return "" if all nodes are.
+
+        Args:
+            without: The nodes to ignore.
+        """
         ...
 
 
 @runtime_checkable
 class TellsTime(Protocol):
-    """Has servers that report their wall clock, which proves a clock fault."""
+    """Has servers that report their wall clock, so that Outlast can verify that a clock fault took effect."""
 
     async def wall_clock_s(self, node: str) -> float:
         """Return the time of a node's server, in seconds since the epoch. Raises HostError."""
@@ -58,7 +66,11 @@ class TellsTime(Protocol):
 
 
 def observation_of(view: NodeView, durability: str, *, synced: bool) -> NodeObservation:
-    """Return a node's view as an observation made now. durability: what its writes wait for if it is the primary."""
+    """Convert a node's view to an observation with the current time.
+
+    Args:
+        durability: What a commit waits for. It is recorded only if the node is the primary.
+    """
     if not view.healthy:
         return NodeObservation(now_ns(), view.name, "node", "", 0, 0, view.state)
     role, waits = ("primary", durability) if view.role is Role.PRIMARY else ("standby", "")
@@ -68,7 +80,7 @@ def observation_of(view: NodeView, durability: str, *, synced: bool) -> NodeObse
 
 
 def leadership_trouble(nodes: Sequence[NodeView], primary: str | None) -> str:
-    """Return what is wrong with who accepts writes; "" when exactly one node does."""
+    """Describe the problem if no node or several nodes accept writes. Return "" if exactly one does."""
     if primary is None:
         return "no node accepts writes"
     primaries = [node.name for node in nodes if node.role is Role.PRIMARY]

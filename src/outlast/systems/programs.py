@@ -16,7 +16,7 @@ from outlast.registry import MachineProgram, Registry
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _PLACES: Final = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin")
-"""Looked at after PATH: an ordinary user's often lacks the folders in which daemons are."""
+"""The directories to search after PATH. An ordinary user's PATH often lacks those that contain daemons."""
 
 
 PROGRAMS: Final[Registry[MachineProgram]] = Registry("programs", MachineProgram)
@@ -24,7 +24,10 @@ PROGRAMS: Final[Registry[MachineProgram]] = Registry("programs", MachineProgram)
 
 
 def program(name: str, image: str | None = None) -> str:
-    """Return the path of a program, in an image or on this machine. Raises UnavailableError naming its package."""
+    """Return the path of a program in an image or on this machine.
+
+    Raises UnavailableError if the program is missing. The hint names the package to install.
+    """
     if image:
         for file in image_files(image):
             if file.name == name:
@@ -45,7 +48,7 @@ def _package(name: str) -> str:
 
 
 def missing(*names: str, image: str | None = None) -> str | None:
-    """Return why the first of these programs that is not installed cannot be used; None when all are there."""
+    """Return an error message for the first of these programs that is not installed, or None if all are."""
     for name in names:
         try:
             program(name, image)
@@ -62,13 +65,13 @@ def self_description(path: str, flag: str, image: str | None = None) -> str:
 
 
 def package_hint(package: str) -> str:
-    """Return how to install one of the Debian packages of ``make systems``, which only a checkout has."""
+    """Return how to install a Debian package. ``make systems`` is suggested only in a source checkout."""
     install = f"apt-get install {package}"
     return install if checkout() is None else f"run make systems as root, or {install}"
 
 
 def printed_by(*argv: str) -> str:
-    """Return what a command prints; "" if it does not run or does not end in time."""
+    """Return a command's stdout and stderr, or "" if the command cannot be started or times out."""
     try:
         done = subprocess.run(
             argv, capture_output=True, text=True, timeout=scaled(ANSWER_TIMEOUT_S), check=False

@@ -9,21 +9,22 @@ from outlast.errors import AbortedError
 from outlast.history.history import Said
 
 SESSION_RATE_PER_S: Final = 5.0
-"""Of a session that a cluster pins to a node by default."""
+"""The default rate of operations for a session that a cluster pins to a node."""
 SESSION_QUERY_TIMEOUT_S: Final = 60.0
-"""A pinned session outwaits a stalled commit, because the node may refuse new connections by then."""
+"""A pinned session waits out a stalled commit, because the node may refuse a new connection by then."""
 
 
 @runtime_checkable
 class PinsSessions(Protocol):
-    """Gives every load one long-lived session on each node, unless the drill says ``pinned: off``.
+    """Adds a long-lived session on each node to every workload, unless the drill sets ``pinned: off``.
 
-    When the shared address has moved on, only these sessions show that the old primary still commits.
+    Once the shared address points to a new primary, only these sessions can reveal that the old primary still
+    commits.
     """
 
     @property
     def pins_sessions(self) -> bool:
-        """Whether it does."""
+        """Whether pinned sessions are enabled for this cluster."""
         ...
 
 
@@ -47,20 +48,20 @@ class CollectsLogs(Protocol):
     """Copies its nodes' logs from elsewhere into the files of ``HasLogs``. Reports show them."""
 
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
-        """Return the events since a monotonic time. It is bounded in time, and what fails becomes a note."""
+        """Return the events since a monotonic time. The call has a timeout, and reports any failure as a note."""
         ...
 
 
 @runtime_checkable
 class IsRelayed(Protocol):
-    """Is reached through something of Outlast's own, whose failures are not the cluster's."""
+    """Is reached through a relay that Outlast runs. A failure of the relay is not a failure of the cluster."""
 
     def route_trouble(self, since_ns: int) -> str:
-        """Return how that has failed since a monotonic time, or ""."""
+        """Describe how the relay has failed since a monotonic time, or return "" if it has not."""
         ...
 
 
 def require_sound_route(cluster: object, since_ns: int) -> None:
-    """Raise AbortedError if what was measured since a monotonic time may show Outlast's relay and not the cluster."""
+    """Raise AbortedError if Outlast's relay has failed since a monotonic time, which invalidates the measurements."""
     if isinstance(cluster, IsRelayed) and (trouble := cluster.route_trouble(since_ns)):
         raise AbortedError(f"aborted: {trouble}")

@@ -1,7 +1,7 @@
-"""Capabilities with which a cluster protects itself, because it is the user's and not a lab of Outlast's.
+"""Safety capabilities for a cluster that belongs to the user, as opposed to a lab that Outlast created.
 
-A lab has none of them: anything may be done to it. The functions below ask a cluster for one, and do the plain thing
-if it is missing.
+A lab has none of them, because anything may be done to it. The functions at the end of this module use a
+capability if the cluster has it, and otherwise apply no restriction.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class GuardsFaults(Protocol):
     """Decides which faults may be injected, and how."""
 
     def guard(self, kind: Fault) -> Fault:
-        """Return the fault to inject instead, which refuses what is not allowed. Guarding twice changes nothing."""
+        """Wrap a fault so that it refuses injections that are not allowed. Wrapping it again has no effect."""
         ...
 
 
@@ -34,23 +34,24 @@ class HasSafetyLimits(Protocol):
     """Limits what a run may do."""
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill within the limits. Raises UnavailableError for one that may not run."""
+        """Return the drill, adjusted to the limits. Raises UnavailableError if it is not allowed to run."""
         ...
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await work. Once the run passes a limit, cancel work, wait for its clean-up, and raise AbortedError."""
+        """Await ``work``. If the run exceeds a limit, cancel it, wait for its cleanup, and raise AbortedError."""
         ...
 
 
 @runtime_checkable
 class Reservable(Protocol):
-    """Serves one command at a time. No fault and no table of Outlast's outlives that command."""
+    """Can be used by only one command at a time. Outlast's faults and tables are removed when the command ends."""
 
     def reserve(self, *, faults: bool) -> contextlib.AbstractAsyncContextManager[None]:
-        """Reserve it for a with block, and clean up however the block ends.
+        """Reserve the cluster for a ``with`` block, and clean up regardless of how the block ends.
 
         Args:
-            faults: Whether faults will be injected. If so, what a killed command left is undone first.
+            faults: Whether faults will be injected. If so, anything that a killed command left behind is
+                undone first.
 
         Raises:
             UnavailableError: Another command is using the cluster.
@@ -64,18 +65,18 @@ class Reservable(Protocol):
 
 @runtime_checkable
 class ConfinesLoad(Protocol):
-    """Holds the user's data, so it gives a load a schema of its own and decides how the clients connect."""
+    """Holds the user's data, so it confines workloads to a separate schema and decides how their clients connect."""
 
     @property
     def load_schema(self) -> str:
-        """The only schema that a load may write to, and that may be compared between replicas."""
+        """The only schema that workloads may write to, and the only one that is compared between replicas."""
         ...
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
-        """Create the schema unless this reservation has. Call it before the other methods.
+        """Create the schema if this reservation has not yet done so. Call this before the other methods.
 
         Raises:
-            UnavailableError: A load is not allowed or not possible.
+            UnavailableError: Running a workload is not allowed or not possible.
             ConfigError: A setting of one of the workloads cannot be honoured.
             ClusterError: There is no primary.
         """
@@ -90,7 +91,7 @@ class ConfinesLoad(Protocol):
         ...
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:
-        """Return the connection string as seen from each machine that the clients are to be divided among."""
+        """Return one connection string for each machine that runs clients, as that machine must use it."""
         ...
 
     def pinned_dsn(self, node: str) -> str:
@@ -100,7 +101,7 @@ class ConfinesLoad(Protocol):
 
 @runtime_checkable
 class _NamesServers(Protocol):
-    """Has servers that Outlast did not configure, so it tells clients their names and ports. See ``ConfinesLoad``."""
+    """Has servers that Outlast did not configure, and gives clients their names and ports. See ``ConfinesLoad``."""
 
     def confine(self, config: WorkerConfig) -> WorkerConfig: ...
 
@@ -117,12 +118,12 @@ class ExaminesItself(Protocol):
 
 
 def adapted(kind: Fault, cluster: Cluster) -> Fault:
-    """Return a fault as it is injected into this cluster."""
+    """Return the fault wrapped in the cluster's guard, or unchanged if the cluster has no guard."""
     return cluster.guard(kind) if isinstance(cluster, GuardsFaults) else kind
 
 
 async def within_limits(cluster: Cluster, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-    """Await work under the cluster's safety limits, if it has any. Raises AbortedError once one is passed."""
+    """Await ``work`` under the cluster's safety limits, if it has any. Raises AbortedError if one is exceeded."""
     await (cluster.within_limits(recordings, work) if isinstance(cluster, HasSafetyLimits) else work)
 
 

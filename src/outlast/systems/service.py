@@ -1,4 +1,4 @@
-"""A service: what runs beside the nodes on a host of its own, such as a balancer, a pooler or an exporter."""
+"""Services, such as load balancers, poolers and exporters. Each runs on its own host alongside the nodes."""
 
 from __future__ import annotations
 
@@ -17,20 +17,25 @@ from outlast.unavailable import MayBeUnavailable
 
 
 class Service(MayBeUnavailable[ClusterSpec], ABC):
-    """A kind of service. It is stateless, and ``unavailable_reason`` tells why it cannot run beside a cluster.
+    """A kind of service. It is stateless, and ``unavailable_reason`` returns why it cannot run with a cluster.
 
     Attributes:
         kind: Its name in a cluster file.
-        role: What ``status`` calls it.
-        owner: The one system that it belongs to; None if it works beside any.
-        ports: Where it listens, by purpose; "" is its main port. Each is published as NAME or NAME/PURPOSE.
-        processes: The names of its processes in the order in which they start, its server last.
-        logs: Its logs by name, as paths below its host's directory.
-        page: The path of a page on its main port for the user to open. That port keeps its number if it is free.
-        relays_tls: Whether clients reach the nodes' TLS at its address, so that their certificates must name it.
-        runs_operator_scripts: Whether scripts on its host act as an operator, so that they need a run's restrictions.
-        examinations: What ``outlast doctor --lab`` checks in a lab that has this service, by the name that it prints.
-        monitors: Whether it is part of the monitoring that a suite with ``watched`` gives its clusters.
+        role: The role that ``status`` shows for it.
+        owner: The system that it belongs to, or None if it works with any system.
+        ports: The ports that it listens on, by purpose. The purpose "" is the main port. Each port is
+            published as NAME or NAME/PURPOSE.
+        processes: The names of its processes in the order in which they start, with its server last.
+        logs: Its logs by name, as paths relative to its host's directory.
+        page: The path of a web page on its main port for the user to open. That port is published under the
+            same number if the number is free.
+        relays_tls: Whether clients make TLS connections to the nodes through its address, so that the nodes'
+            certificates must include that address.
+        runs_operator_scripts: Whether scripts on its host perform operator actions, so that they need a run's
+            restrictions.
+        examinations: The checks that ``outlast doctor --lab`` runs in a lab with this service, by display
+            name.
+        monitors: Whether it is part of the monitoring that a suite with ``watched`` adds to its clusters.
         builds: The names in a cluster's ``bin`` that only this service runs.
     """
 
@@ -48,19 +53,19 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     examinations: Mapping[str, Examination] = {}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return which of its settings it refuses, or None."""
+        """Return why the service does not support the cluster's settings, or None if it does."""
         return None
 
     @abstractmethod
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start those of its processes that do not run, and return once it serves.
+        """Start the service's processes that are not running, and wait until it is ready.
 
         Raises ClusterError if it does not start in time. A cluster without a primary is not an error.
         """
 
     @abstractmethod
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return whether it serves now."""
+        """Return whether the service is working now."""
 
     def page_line(self, cluster: Cluster, service: ServiceSpec, url: str) -> str:
         """Return the line that ``up`` and ``status`` print for its page."""
@@ -72,29 +77,32 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
 
 
 class SystemService(Service):
-    """A service that its owner deploys, and that the owner's cluster treats as one of its members."""
+    """A service that its owning system deploys, and that the system's cluster treats as one of its members."""
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Have the cluster start it."""
+        """Start the service through the cluster's ``start_node``."""
         await cluster.start_node(service.name)
 
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return what the cluster's view shows."""
+        """Return whether the cluster's view shows the service as healthy."""
         return (await cluster.view()).node(service.name).healthy
 
 
 @runtime_checkable
 class Refreshable(Protocol):
-    """A service that knows the nodes, and can learn of a change while it serves."""
+    """A service that is configured with the list of nodes, and can reload that list while it runs."""
 
     async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Give it the spec's nodes without ending its connections. Raises ClusterError if it then does not serve."""
+        """Update the service with the nodes in the cluster's spec, without closing its connections.
+
+        Raises ClusterError if the service is not working afterwards.
+        """
         ...
 
 
 @runtime_checkable
 class ReceivesAlerts(Protocol):
-    """A service that learns of alerts, which the user's webhook gets too."""
+    """A service that receives alerts. Outlast forwards them to the user's webhook."""
 
     def alert_reader(self, cluster: Cluster, service: ServiceSpec) -> Callable[[], list[Mapping[str, JSON]]]:
         """Return a function that returns every alert event so far, oldest first."""
@@ -106,7 +114,7 @@ SERVICES: Final[Registry[Service]] = Registry("services", Service, named_by="kin
 
 
 def with_kinds(spec: ClusterSpec, kinds: Iterable[str]) -> ClusterSpec:
-    """Return the cluster with a service of each of these kinds. Those that it has stay as they are."""
+    """Return the spec with a service added for each of these kinds that it lacks. Existing services are unchanged."""
     taken = {member.name for member in spec.members()}
     added = []
     for kind in kinds:

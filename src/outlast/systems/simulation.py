@@ -1,4 +1,7 @@
-"""A cluster in virtual time. A simulation proposes drills; only a real cluster gives a verdict."""
+"""The interface for simulating a cluster in virtual time.
+
+A simulation only proposes drills. A verdict always comes from a real cluster.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +19,16 @@ class SimulationError(OutlastError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SimulatedRun:
-    """What a drill measured in virtual time. The figures mean what they mean in a real run's report.
+    """The result of a drill in virtual time. The figures have the same meaning as in the report of a real run.
 
     Attributes:
-        has_primary: Whether exactly one node took writes by the end of the drill's recovery time.
-        not_rejoined: The nodes that were up by then and did not follow that primary.
-        leaderless_s: The longest time in which no node was a primary, although no fault was in effect.
+        has_primary: Whether exactly one node accepted writes at the end of the drill's recovery time.
+        not_rejoined: The nodes that were up at that time but did not follow the primary.
+        leaderless_s: The longest period without a primary during which no fault was active.
         events: Faults, heals and changes of role or leadership, in order.
-        log: The manager's own log, if it was asked for.
-        ineffective: The steps that were refused or did not take effect. A real run would be ``invalid``.
+        log: The manager's own log, if it was requested.
+        ineffective: The steps that were refused or did not take effect. They would make a real run
+            ``invalid``.
     """
 
     acked: int
@@ -45,12 +49,12 @@ class Simulator(Protocol):
 
     @property
     def version(self) -> str:
-        """The program whose code runs, such as ``Patroni 4.1.5``."""
+        """The name and version of the program whose code is simulated, such as ``Patroni 4.1.5``."""
         ...
 
     @property
     def faults(self) -> tuple[TimelineEntry, ...]:
-        """Each fault and action that it models, with parameters and a usual target. Their times mean nothing."""
+        """One entry for each modelled fault and action, with parameters and a typical target. Ignore the times."""
         ...
 
     @property
@@ -64,5 +68,5 @@ class Simulator(Protocol):
         ...
 
     def run(self, drill: DrillSpec, seed: int, *, log: bool = False) -> SimulatedRun:
-        """Run a drill. Raises ConfigError for a part of it that is not modelled, and SimulationError."""
+        """Run a drill. Raises ConfigError if part of it is not modelled, and SimulationError if the model fails."""
         ...

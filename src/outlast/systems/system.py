@@ -1,7 +1,8 @@
-"""A system: a kind of cluster, and how to bring it up in a lab.
+"""The base class of systems. A system is a kind of cluster, together with the code that deploys it in a lab.
 
-A bring-up calls ``check``, ``prepare``, ``unavailable_reason``, ``deploy``, and then ``complete`` and ``populate`` at
-the same time. ``members.py`` has a subclass that does all of it for servers that need only be started.
+To start a cluster, Outlast calls ``check``, ``prepare``, ``unavailable_reason`` and ``deploy`` in that order,
+and then ``complete`` and ``populate`` concurrently. ``members.py`` has a subclass that implements these steps
+for servers that only need to be started.
 """
 
 from __future__ import annotations
@@ -31,10 +32,13 @@ ClusterT = TypeVar("ClusterT", bound=Cluster)
 
 
 class ClusterState(Protocol):
-    """The state of a cluster when it came up, to which a lab returns before it is used again."""
+    """The state of a cluster just after it started. A lab is reset to this state before it is reused."""
 
     async def restore(self, cluster: Cluster, *, same_primary: bool) -> None:
-        """Reset the cluster. Raises ClusterError for a difference that remains, which may be another primary."""
+        """Reset the cluster to this state.
+
+        Raises ClusterError if a difference remains. With ``same_primary``, a different primary counts as one.
+        """
         ...
 
 
@@ -42,20 +46,25 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     """A kind of cluster. It is stateless, and only ``ports``, ``deploy`` and ``attach`` have no default.
 
     Attributes:
-        name: What ``system:`` in a cluster file says.
+        name: The value of ``system:`` in a cluster file.
         cluster_type: The class of its clusters, so that their capabilities are known before one runs.
-        other_builds: The names in ``bin`` that it runs beside its server.
+        other_builds: The names in ``bin`` that it runs in addition to its server.
         manager_starts_server: Whether a node's first process starts the others, so that Outlast does not.
-        parent_processes: Names for a process without its children, each with the name of the whole tree.
-        pid_files: The pid file of such a tree, below its host's directory.
-        target_needs: For a symbolic target that this system offers, what another cluster needs to have it.
-        dcs_disk_hint: What to do instead of a disk fault on a member of the DCS, which has no disk.
-        machine_checks: What ``outlast doctor`` checks on this machine. A check that systems share runs once.
-        examinations: What ``outlast doctor --lab`` checks besides the common things, by the name that it prints.
-        workload: The workload of ``chaos`` and ``search``. By default, the first that the system's plugin lists.
-        weaknesses: What drills are expected to find on it. For each drill, the first that applies counts.
+        parent_processes: Maps a name that selects only a parent process to the name that selects the parent
+            together with its children.
+        pid_files: The pid file of each such process tree, relative to its host's directory.
+        target_needs: For each symbolic target that this system provides, what another cluster would need in
+            order to have that target.
+        dcs_disk_hint: What to suggest instead of a disk fault on a DCS member, which has no disk of its own.
+        machine_checks: The checks that ``outlast doctor`` runs on this machine. A check that several systems
+            share runs once.
+        examinations: The additional checks that ``outlast doctor --lab`` runs, by display name.
+        workload: The workload for ``chaos`` and ``search``. By default, the first that the system's plugin
+            lists.
+        weaknesses: The failures that drills are expected to find. For each drill, the first match is used.
         knob: The timeout that ``tune`` varies. Without one, ``tune`` refuses the system.
-        fails_over_slowly: Whether suites allow a failover the time of its outage model, where that is longer.
+        fails_over_slowly: Whether suites extend their failover limit to the time in the outage model, if that
+            is longer.
     """
 
     name: str
@@ -73,14 +82,14 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     machine_checks: Sequence[MachineCheck] = ()
     examinations: Mapping[str, Examination] = {}
 
-    # Before there is a lab
+    # Before the lab is created
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return which setting this system cannot honour on any machine, or None."""
         return no_tls(spec) or no_watchdog(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine cannot run the cluster, or None. An override also returns what is ``illegal``."""
+        """Return why this machine cannot run the cluster, or None. An override must also consult ``illegal``."""
         return self.illegal(spec)
 
     def check(self, spec: ClusterSpec) -> None:
@@ -103,7 +112,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return True
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
-        """Provide what the cluster needs before its lab is made in folder, and return the cluster to bring up."""
+        """Obtain what the cluster needs before its lab is created in ``folder``, and return the spec to deploy."""
         return spec
 
     def server_build(self, spec: ClusterSpec) -> str:
@@ -115,20 +124,20 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return ()
 
     def volumes(self, spec: ClusterSpec, node: str) -> Mapping[str, str]:
-        """Return a node's further disks by purpose: the directory, below the lab's, where each is mounted."""
+        """Return the mount points of a node's additional disks by purpose, relative to the lab's directory."""
         return {}
 
     @abstractmethod
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return the ports to publish, by NAME or NAME/PURPOSE: the port on the member's own host."""
+        """Return the ports to publish, keyed by NAME or NAME/PURPOSE. Each value is a port on that member's host."""
 
     # Bring-up
 
     @abstractmethod
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> ClusterT:
-        """Put the cluster on a fresh lab and return once its primary takes writes.
+        """Deploy the cluster in a fresh lab, and wait until its primary accepts writes.
 
-        Raises ClusterError, with the node's last log lines, when it does not come up in time.
+        Raises ClusterError, with the node's last log lines, if it does not start in time.
         """
 
     async def complete(self, cluster: ClusterT, progress: Progress) -> None:
@@ -151,7 +160,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return spec.sync != "off"
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Return the hosts that a symbolic target of this system may be. It is the one whose state has its name."""
+        """Return the candidate hosts for one of this system's symbolic targets.
+
+        The target resolves to the candidate whose state equals the target's name.
+        """
         return ()
 
     # Reuse of a lab
@@ -179,7 +191,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return ()
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Return what helps against a finding that no setting removes, or ""."""
+        """Return advice for a finding that no setting can remove, or ""."""
         return ""
 
     def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
@@ -187,7 +199,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return ""
 
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec | None:
-        """Return the cluster with a remedy, or None if ``--set`` applies it. Raises UnavailableError."""
+        """Return the spec with a remedy applied, or None if ``--set`` can apply it. Raises UnavailableError."""
         return None
 
     def _packed(self, spec: ClusterSpec) -> bytes:
@@ -203,16 +215,16 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return spec
 
     def _loop_query(self, spec: ClusterSpec) -> str:
-        """Return SQL whose result changes with each round of the manager's loop on a node, or ""."""
+        """Return a SQL query whose result changes with each iteration of the manager's loop on a node, or ""."""
         return ""
 
     _review_module = ""
     """The package that reviews this manager's files. It has a function ``check``, and ``rules.yaml``."""
     _extra_start_s = 0.0
-    """How much longer than most its labs take to start."""
+    """How many seconds longer than a typical lab this system's labs take to start."""
 
     def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
-        """Return the cluster whose simulation proposes drills for this one."""
+        """Return the spec to simulate in order to propose drills for this cluster."""
         return spec
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
@@ -226,7 +238,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     # Reports
 
     def log_rules(self) -> list[Path]:
-        """Return the files of rules that name causes, in order: ``causes.yaml`` beside its class and its bases."""
+        """Return the files of rules that identify causes in logs.
+
+        These are the ``causes.yaml`` files next to the modules of this class and its bases, in method
+        resolution order.
+        """
         modules = (getattr(inspect.getmodule(base), "__file__", None) for base in type(self).__mro__)
         paths = dict.fromkeys(Path(module).with_name("causes.yaml") for module in modules if module)
         return [path for path in paths if path.is_file()]
@@ -249,7 +265,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
 
 def check_dataset_rows(spec: ClusterSpec) -> None:
-    """Raise ConfigError for a number of rows without a dataset."""
+    """Raise ConfigError if ``dataset_rows`` is set without a dataset."""
     if spec.dataset_rows and spec.sections["dataset"] is None:
         raise ConfigError(
             "this setting requires a dataset",
@@ -261,21 +277,21 @@ def check_dataset_rows(spec: ClusterSpec) -> None:
 async def publish(
     lab: Lab, spec: ClusterSpec, ports: Mapping[str, int], member: NodeSpec | ServiceSpec
 ) -> None:
-    """Publish a member's ports: each where the spec pins it, or else at a free port."""
+    """Publish each of a member's ports, at the port that the spec assigns to it or else at a free one."""
     for name, port in ports.items():
         if name.split("/")[0] == member.name:
             await lab.publish(name, member.address, port, spec.ports.get(name))
 
 
 def no_tls(spec: ClusterSpec) -> str | None:
-    """Return the refusal of ``tls=on`` for a system without TLS, or None."""
+    """Return the error message for ``tls=on`` on a system without TLS, or None if TLS is off."""
     return (
         f"this version of Outlast does not support TLS for {spec.system}; set tls=off" if spec.tls else None
     )
 
 
 def no_watchdog(spec: ClusterSpec) -> str | None:
-    """Return the refusal of ``watchdog=on`` for a system without a manager, or None."""
+    """Return the error message for ``watchdog=on`` on a system without a manager, or None if it is off."""
     return (
         f"{spec.system} has no cluster manager for a watchdog to monitor; set watchdog=off"
         if spec.watchdog

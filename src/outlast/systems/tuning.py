@@ -9,21 +9,22 @@ from outlast.config.cluster import ClusterSpec
 from outlast.systems.base import OutageModel
 
 Timing = tuple[str, ...]
-"""Settings as ``key=value`` texts."""
+"""A set of timeout settings, each as a ``key=value`` string."""
 
 
 @dataclass(frozen=True, slots=True)
 class Knob:
-    """The timeout that decides how soon a manager fails over.
+    """The timeout that determines how soon a manager fails over.
 
     Attributes:
-        steps: Its values, from the shortest to the longest.
-        timing: Returns the settings of a step for a cluster, the deciding one first.
-        rule_s: Returns, by the manager's documentation, the longest stall of the primary that is always tolerated,
-            and the longest that may be.
-        model: Returns the outage to expect.
-        in_force: Returns all timeouts by the manager's own names, including those that come from the profile.
-        illegal: Returns why the manager would refuse a cluster's timeouts, or None.
+        steps: The values to try, from the shortest to the longest.
+        timing: Returns a cluster's settings for one step, with the main timeout first.
+        rule_s: Returns two bounds from the manager's documentation: the longest stall of the primary that is
+            always tolerated, and the longest that is sometimes tolerated.
+        model: Returns the expected downtime.
+        in_force: Returns all effective timeouts under the manager's own names, including those from the
+            profile.
+        illegal: Returns why the manager would reject a cluster's timeouts, or None.
     """
 
     steps: range

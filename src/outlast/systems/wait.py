@@ -1,4 +1,4 @@
-"""Bounded waits, whose error names what was awaited and what was seen last."""
+"""Waits with a timeout. The error for a timeout names the awaited condition and the last observed state."""
 
 from __future__ import annotations
 
@@ -15,18 +15,19 @@ from outlast.systems.base import Cluster, HasLogs
 
 POLL_S = 0.05
 POLL_SHARE = 0.01
-"""A long wait polls less often: it pauses for this share of what it has lasted."""
+"""The polling interval as a fraction of the time waited so far, so that a long wait polls less often."""
 
 CANCEL_AGAIN_S = 2.0
 
 Unmet = Callable[[], Awaitable[str]]
-"""Returns what a condition still lacks; "" once it is met."""
+"""Returns why a condition is not met yet, or "" once it is met."""
 
 
 async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
     """Wait until ``unmet()`` returns "", and return the elapsed seconds.
 
-    The timeout is extended on a slow machine. It raises ClusterError with ``what`` and the last unmet condition.
+    The timeout is extended on a slow machine. When it expires, this raises StalledError, a kind of
+    ClusterError, whose message has ``what`` and the last result of ``unmet()``.
     """
     start = now_ns()
     bound_s = scaled(timeout_s)
@@ -42,7 +43,11 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
 
 @contextlib.contextmanager
 def accepted() -> Iterator[None]:
-    """Mark the part of an operation that comes after its last refusal: a failure in it raises StalledError."""
+    """Convert a ClusterError in the block to StalledError.
+
+    Use it for the part of an operation that runs after the cluster has accepted the request, when a failure
+    can no longer be a refusal.
+    """
     try:
         yield
     except ClusterError as error:
@@ -56,7 +61,7 @@ async def wait_for_with_logs(
     cluster: HasLogs,
     suspects: Iterable[str],
 ) -> None:
-    """Wait as wait_for does; the error also has the last log lines of suspects, the nodes that may be at fault."""
+    """Wait like ``wait_for``, and add the last log lines of the nodes in ``suspects`` to the error."""
     try:
         await wait_for(unmet, timeout_s, what)
     except ClusterError as error:
@@ -78,9 +83,10 @@ async def wait_until_ready(cluster: Cluster, timeout_s: float) -> float:
 
 
 async def stop_polling(*tasks: asyncio.Task[Any]) -> None:
-    """Cancel tasks that poll a cluster, and wait until they have ended. Their results are dropped.
+    """Cancel tasks that poll a cluster, and wait until they have ended. Their results are discarded.
 
-    A client library may swallow a cancellation, as ``asyncio.wait_for`` does in Python 3.11. So it is repeated.
+    The cancellation is repeated, because a client library may swallow it, as ``asyncio.wait_for`` does in
+    Python 3.11.
     """
     pending = set(tasks)
     while pending:

@@ -13,14 +13,14 @@ from outlast.config.cluster import ClusterSpec
 
 @dataclass(frozen=True, slots=True)
 class Expected:
-    """What a drill is expected to find.
+    """The failure that a drill is expected to find.
 
     Attributes:
-        checks: At least one of these fails, and no other check may.
+        checks: The checks that are expected to fail. At least one of them fails, and no other check may.
         why: The weakness, in one sentence.
-        must: The suite fails if the drill does not find it.
-        anomalies: If given, a finding with any other anomaly is not expected.
-        told: For a weakness that fails no check: the outcome that some operations must have.
+        must: Whether the suite fails if the drill does not find the weakness.
+        anomalies: If this is not empty, a finding with any other anomaly is unexpected.
+        told: For a weakness that fails no check, the outcome that some operations must have.
     """
 
     checks: tuple[str, ...]
@@ -32,7 +32,7 @@ class Expected:
 
 @dataclass(frozen=True, slots=True)
 class Weakness:
-    """What a drill is expected to find on those clusters of a system for which ``when`` holds."""
+    """The failure that a drill is expected to find on a system's clusters for which ``when`` returns True."""
 
     drill: str
     expected: Expected
