@@ -17,21 +17,26 @@ from outlast.systems.wait import stop_polling
 LOOK_S: Final = 0.5
 
 Tell = Callable[[str, Mapping[str, JSON]], None]
-"""Is told of an event: its name and what is to be said of it."""
+"""A callback that receives an event's name and payload."""
 
 
 def nobody(_event: str, _body: Mapping[str, JSON]) -> None:
-    """Tell nobody."""
+    """Discard the event."""
 
 
 @contextlib.asynccontextmanager
 async def notifying(
     cluster: Cluster, about: Mapping[str, JSON], say: Callable[[str], None], hear: Tell = nobody
 ) -> AsyncIterator[Tell]:
-    """Watch a cluster for the length of a with block, and tell the person's receiver; yields how to tell more.
+    """Send a cluster's events to the user's webhook for the duration of a ``with`` block.
 
-    about: goes into every event. hear: is told of every event too. Without a receiver nothing is watched. It never
-    fails, and delays the end by FLUSH_S at most.
+    This yields a function that sends further events. If no webhook is configured, the cluster is not watched.
+    A failed delivery never raises an error, and delays the end of the block by at most ``FLUSH_S``.
+
+    Args:
+        about: Fields that are added to every event.
+        say: Receives a message at the end if any events could not be delivered.
+        hear: Also receives every event that is sent.
     """
     to = receiver()
     if to is None:
@@ -54,7 +59,7 @@ async def notifying(
 
 
 async def watch_primary(cluster: Cluster, tell: Tell) -> None:
-    """Tell of every node that takes writes after another did."""
+    """Report a ``failover`` event whenever the primary changes."""
     if not isinstance(cluster, HasPrimary):
         return
     last: str | None = None

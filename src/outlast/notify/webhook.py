@@ -1,8 +1,9 @@
-"""Tells an address of the person's choice of failovers, alerts and verdicts: one POST of JSON each.
+"""Sends failovers, alerts and verdicts to the user's webhook, each as one POST request with a JSON body.
 
-A thread of its own sends, so that a receiver that is slow or dead delays nothing: tries are bounded, what could not be
-delivered is counted and said, and the end of a run waits for the rest only FLUSH_S. The body is signed when there is a
-secret: HMAC-SHA256 (RFC 2104), as ``X-Outlast-Signature: sha256=<hex>``. Redirects are not followed.
+A separate thread sends the requests, so that a slow or dead receiver does not delay the run. Retries are
+limited, undelivered events are counted and reported, and the end of a run waits at most ``FLUSH_S`` for
+queued events. If a secret is set, the body is signed with HMAC-SHA256 (RFC 2104), in the header
+``X-Outlast-Signature: sha256=<hex>``. Redirects are not followed.
 """
 
 from __future__ import annotations
@@ -39,7 +40,11 @@ WAITING_MAX: Final = 1000
 
 @dataclass(frozen=True, slots=True)
 class Receiver:
-    """Whom to tell. secret: signs the bodies, b"" for none."""
+    """A webhook endpoint.
+
+    Attributes:
+        secret: The key that signs request bodies, or b"" to send them unsigned.
+    """
 
     url: str
     secret: bytes = field(default=b"", repr=False)
@@ -56,7 +61,6 @@ class Receiver:
             )
 
     def headers(self, event: str, delivery: str, body: bytes) -> dict[str, str]:
-        """Return the headers of one delivery."""
         headers = {
             "Content-Type": "application/json",
             "User-Agent": f"{program_name()}/{outlast.__version__}",
@@ -72,7 +76,7 @@ class Receiver:
         return headers
 
     def post(self, event: str, delivery: str, body: bytes, timeout_s: float) -> str:
-        """Deliver once; returns "" when the receiver took it, else why not."""
+        """Make one delivery attempt. Return "" if the receiver accepted it, or else the reason for the failure."""
         try:
             status = asyncio.run(self._post(self.headers(event, delivery, body), body, timeout_s))
         except OSError as error:
@@ -97,18 +101,18 @@ _chosen: ContextVar[Receiver | None] = ContextVar("webhook", default=None)
 
 
 def choose(url: str) -> None:
-    """Tell url from now on, in this context. Raises ConfigError for what is no URL of HTTP."""
+    """Set the webhook URL for the current context. Raises ConfigError if it is not a valid HTTP or HTTPS URL."""
     _chosen.set(Receiver(url, _secret()))
 
 
 def receiver() -> Receiver | None:
-    """Return whom to tell: who was chosen, else who is named in OUTLAST_WEBHOOK_URL, else nobody."""
+    """Return the receiver that ``choose`` set, or else the one in ``OUTLAST_WEBHOOK_URL``, or else None."""
     url = variable(URL_VARIABLE)
     return _chosen.get() or (Receiver(url, _secret()) if url else None)
 
 
 def _expects_former_headers() -> bool:
-    """Return whether the receiver may have been set up for Holdfast: the user has its command, or its variables."""
+    """Return whether the receiver may expect Holdfast's headers, because its command or variables are in use."""
     return is_former_command() or any(
         os.environ.get(VARIABLES[name]) for name in (URL_VARIABLE, SECRET_VARIABLE)
     )
@@ -119,7 +123,7 @@ def _secret() -> bytes:
 
 
 class Sender:
-    """Delivers events one after another from a thread of its own, each a few times at most."""
+    """Delivers events in order from a background thread, with at most ``TRIES`` attempts for each."""
 
     def __init__(self, to: Receiver) -> None:
         self._to = to
@@ -133,7 +137,7 @@ class Sender:
         self._thread.start()
 
     def tell(self, event: str, body: Mapping[str, JSON]) -> None:
-        """Have an event delivered, and return at once; when too many wait it is dropped, and counted."""
+        """Queue an event without blocking. If the queue is full, the event is dropped and counted as failed."""
         document = {"event": event, "at": timestamp(), **body}
         try:
             self._waiting.put_nowait((event, json.dumps(document).encode()))
@@ -142,7 +146,7 @@ class Sender:
             self.why = f"more than {WAITING_MAX} events are queued"
 
     def close(self, timeout_s: float = FLUSH_S) -> str:
-        """Wait at most timeout_s for what still waits; returns "" or what was not delivered, in words."""
+        """Wait up to ``timeout_s`` for queued events. Return a message about undelivered events, or "" if none."""
         self._last_ns = deadline_ns(timeout_s)
         try:
             self._waiting.put_nowait(None)
@@ -164,7 +168,7 @@ class Sender:
             self._deliver(*delivery)
 
     def _deliver(self, event: str, body: bytes) -> None:
-        delivery = str(uuid.uuid4())  # the same for every try: a receiver can tell a repetition
+        delivery = str(uuid.uuid4())  # the same for every attempt, so that a receiver can detect duplicates
         for number in range(TRIES):
             timeout_s = (
                 TIMEOUT_S if not self._last_ns else min(TIMEOUT_S, max(0.05, seconds_until(self._last_ns)))
