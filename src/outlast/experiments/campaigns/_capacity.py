@@ -28,14 +28,14 @@ def cores(root: Path = _ROOT) -> float:
 
 
 class LoadMeter:
-    """Measures how busy the usable cores are, whoever uses them. Ask it at least once in a window."""
+    """Measures the total load on the usable cores, from all processes. Call ``busy_cores`` at least once a window."""
 
     def __init__(self, window_s: float) -> None:
         self._window_s = window_s
         self._samples: deque[tuple[float, float]] = deque()
 
     def busy_cores(self) -> float:
-        """Return the mean number of busy cores in the last window; infinity until there was one."""
+        """Return the mean number of busy cores over the last window, or infinity until a full window has passed."""
         usable, now_s, samples = (
             {f"cpu{number}" for number in os.sched_getaffinity(0)},
             time.monotonic(),

@@ -24,7 +24,7 @@ from outlast.pace import scaled
 
 
 class ForkServer:
-    """Starts warming up at once, for the given systems. Call ``close`` once no run is left."""
+    """A process that forks runs. It starts to preload the given systems at once. Call ``close`` after the last run."""
 
     def __init__(self, systems: Sequence[str]) -> None:
         self._requests, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
@@ -33,24 +33,27 @@ class ForkServer:
                 [sys.executable, "-P", "-m", "outlast.cli._fork_server", *systems],
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
-                start_new_session=True,  # Ctrl-C is for us to pass on
+                start_new_session=True,  # Ctrl-C must reach only this process, which then stops the runs
                 preexec_fn=partial(die_with_parent, signal.SIGKILL),
             )
 
     def close(self) -> None:
-        """End the server."""
         self._requests.close()
         self._process.kill()
         self._process.wait()
 
     async def run(self, words: Sequence[str], folder: Path) -> RunEnd:
-        """See ``Executor.run``. folder: gets the run's store. Raises UnavailableError if the server has died."""
+        """Run a command as ``Executor.run`` does. Raises UnavailableError if the server has died.
+
+        Args:
+            folder: The directory in which the run is stored.
+        """
         ours, theirs = socket.socketpair()
         with ours, theirs, tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as errors:
             status, writer = await asyncio.open_unix_connection(sock=ours)
             with contextlib.closing(writer):
                 request = json.dumps([words, str(folder)]).encode()
-                with theirs, contextlib.suppress(ConnectionError):  # reported below, as no answer
+                with theirs, contextlib.suppress(ConnectionError):  # reported below as a missing status
                     socket.send_fds(
                         self._requests, [request], [one.fileno() for one in (out, errors, theirs)]
                     )
@@ -58,14 +61,14 @@ class ForkServer:
             if code is None:
                 raise UnavailableError("the process that starts Outlast's runs has exited")
             if code < 0:
-                await sweep()  # killed, it could not remove its lab's directory
+                await sweep()  # a killed run cannot remove its lab's directory
             out.seek(0)
             errors.seek(0)
             return run_end(code, out.read(), errors.read(), folder)
 
 
 async def _exit_status(status: asyncio.StreamReader) -> int | None:
-    """Wait until a run has ended. When cancelled, end it first."""
+    """Return a run's exit status, or None if the server has died. If this is cancelled, it stops the run first."""
     started = asyncio.ensure_future(status.readline())
 
     async def exited() -> bytes:

@@ -1,11 +1,12 @@
 """A campaign: runs drills many times, several at once, to measure how often they fail.
 
-Runs start in rounds, one for each cell, so that a change in the machine's load affects all cells alike. Runs with the
-same number have the same seed. Each result is on disk before it is acted on, so a killed campaign resumes without
-losing or repeating a verdict.
+A cell is one combination of settings. Runs start in rounds that cover every cell, so that a change in the
+machine's load affects all cells equally. Runs with the same number have the same seed. Each result is written
+to disk before it is acted on, so a killed campaign resumes without losing or repeating a verdict.
 
-A run for which the machine was overloaded is started again, with one fewer run at a time from then on. A failure on a
-reused lab counts like any other, and is then repeated on a fresh lab. The repeat has a row of its own.
+If the machine was overloaded during a run, the run is retried and the concurrency limit is lowered by one. A
+failure on a reused lab counts like any other, and is then repeated on a fresh lab. The repeat is stored as a
+separate row.
 """
 
 from __future__ import annotations
@@ -26,15 +27,18 @@ from outlast.report.statistics import wilson
 from outlast.report.suite_report import SKIPPED
 
 REUSE_ROUND: Final = 20
-"""Runs of each cell in a round where labs are reused: a lab serves only the cell that it was made for."""
+"""The number of runs per cell in a round when labs are reused. A lab can only be reused within its own cell."""
 
 
 @dataclass(frozen=True, slots=True)
 class Until:
-    """When a campaign ends.
+    """The conditions that end a campaign.
 
-    runs: of each cell. failure: after the first. within: once the rate of each cell is known to so much on either side.
-    time_s: no run begins later.
+    Attributes:
+        runs: The number of runs per cell.
+        failure: Whether to stop after the first failure.
+        within: Stop a cell once the confidence interval of its failure rate has at most this half-width.
+        time_s: Start no new run after this many seconds.
     """
 
     runs: int
@@ -45,7 +49,12 @@ class Until:
 
 @dataclass(frozen=True, slots=True)
 class _Run:
-    """A run of the plan. tries: the one under way is counted."""
+    """One planned run.
+
+    Attributes:
+        tries: The number of attempts, including the current one.
+        is_repeat: Whether it repeats, on a fresh lab, a run that failed on a reused lab.
+    """
 
     cell: tuple[str, ...]
     number: int
@@ -64,17 +73,18 @@ class RunsCells(Protocol):
     places: int
 
     async def run_cell(self, settings: str, seed: int) -> RunEnd:
-        """Make one run of the cell with these settings. When cancelled, leave nothing of it."""
+        """Run the cell with these settings once. If this is cancelled, it cleans up the run."""
         ...
 
 
 class Campaign:
-    """Makes the runs that a plan has no rows for yet.
+    """Executes the planned runs that have no stored result yet.
 
     Args:
-        say: Reports each run that has ended or is started again.
-        round_runs: The runs of each cell in a round. By default one, or REUSE_ROUND where labs are reused.
-        tries: How often a run is started at most while it proves nothing.
+        say: Receives a progress message for each run that finishes or is retried.
+        round_runs: The number of runs per cell in a round. The default is 1, or ``REUSE_ROUND`` if labs are
+            reused.
+        tries: The maximum number of attempts for a run whose result is inconclusive.
     """
 
     def __init__(
@@ -105,7 +115,7 @@ class Campaign:
         return min(self._executor.places, self._places_max)
 
     async def run(self) -> None:
-        """Run to the end. When cancelled, runs under way are ended and leave nothing. Raises HistoryError."""
+        """Run the campaign to its end. Cancelling it stops and cleans up the active runs. Raises HistoryError."""
         last_ns = None if self._until.time_s is None else deadline_ns(self._until.time_s)
         running: dict[asyncio.Task[RunEnd], tuple[_Run, int]] = {}
         try:
@@ -149,8 +159,8 @@ class Campaign:
                     yield run
 
     def _next(self, last_ns: int | None) -> _Run | None:
-        """Return the run to begin next; None when no more is wanted."""
-        if self._repeats:  # also after the end: the failure that ended the campaign needs its repeat
+        """Return the next run to start, or None if no more are needed."""
+        if self._repeats:  # checked first, because the failure that ends a campaign must also be repeated
             return self._repeats.pop()
         failed = any(verdict == "fail" for _settings, verdict in self._verdicts)
         if (last_ns is not None and now_ns() >= last_ns) or (self._until.failure and failed):
@@ -160,7 +170,7 @@ class Campaign:
         return next((run for run in self._left if not self._is_known(run.settings)), None)
 
     def _is_known(self, settings: str) -> bool:
-        """Whether a cell needs no more runs: it cannot be run here, or its rate is known as well as was asked."""
+        """Return whether a cell is finished early, because it was skipped or its failure rate is precise enough."""
         if self._verdicts[settings, SKIPPED]:
             return True
         failed = self._verdicts[settings, "fail"]
@@ -176,7 +186,12 @@ class Campaign:
         return [*words, "--seed", str(plan.seed + run.number)]
 
     def _take(self, run: _Run, places: int, end: RunEnd) -> None:
-        """Store a run's result, or queue it again. places: at its start, so that one overload costs one place."""
+        """Store a run's result, or queue the run for a retry.
+
+        Args:
+            places: The concurrency limit when the run started. The new limit is derived from it, so that
+                several runs that suffer from the same overload lower the limit only once.
+        """
         why = end.disturbed
         again = why and run.tries < self._tries
         if again or end.document.get("verdict") == "pass":
@@ -192,7 +207,7 @@ class Campaign:
             self._say(f"seed {done.seed} failed on a reused lab; on a fresh lab: {done.verdict}")
             return
         if done.verdict == SKIPPED and self._verdicts[run.settings, SKIPPED]:
-            return  # it was under way when another of its cell was refused
+            return  # another run of this cell has already recorded the skip
         self._store.add(done)
         self._verdicts[run.settings, done.verdict] += 1
         self._say(self._progress(done))

@@ -1,14 +1,17 @@
-"""Chaos: drills whose timelines are drawn from a seed.
+"""Generates chaos drills, whose timelines are drawn at random from a seed.
 
-A scenario is a set of weighted choices. The plan is made before anything runs: the same scenario, duration, seed and
-cluster file give the same plan, whatever the cluster then does. Its targets are symbolic, or names from the file.
+A scenario is a set of weighted choices of faults. The timeline is generated before anything runs, so the same
+scenario, duration, seed and cluster file give the same timeline, whatever the cluster does. Its targets are
+symbolic, or are node names from the cluster file.
 
-Faults come in waves. Those of a wave overlap, and between waves the cluster has time to recover. The second fault of a
-wave avoids what the first took down, where it could not take effect. No wave starts too late for a failover to finish.
-After the last, all faults are healed and the cluster must be healthy.
+Faults come in waves. The faults in a wave overlap, and the cluster has time to recover between waves. The
+second fault of a wave avoids what the first one took down, because it could not take effect there. The end of
+the drill is kept free of new waves, so that a failover can finish. After the last wave, all faults are healed
+and the cluster must become healthy.
 
-A scenario draws only the choices that apply to the system. Its first wave is drawn from ``namesake``, so that it always
-contains what it is named for. One that promises a failover holds its fault until another node leads, and checks that.
+A scenario draws only the choices that apply to the system. Its first wave is drawn from ``namesake``, so that
+it always contains the kind of fault that it is named after. A scenario that tests failover keeps its fault
+active until another node is the leader, and checks that this happens.
 """
 
 from __future__ import annotations
@@ -35,28 +38,35 @@ FIRST_S: Final = 3.0
 GAP_S: Final = (5.0, 9.0)
 HOLD_S: Final = (3.0, 7.0)
 TAIL_SHARE: Final = 0.4
-"""At most this share of the duration is kept free of new waves at its end, and at most TAIL_S."""
+"""No wave starts in this final fraction of the drill. That period is capped at ``TAIL_S``."""
 
 TAIL_S: Final = 30.0
 SECOND_AFTER_S: Final = 1.0
 RANDOM_NODE: Final = "random-node"
-"""Stands for a node of the cluster file, drawn when the plan is made."""
+"""A placeholder target that is replaced by a random node from the cluster file when the timeline is generated."""
 
 STANDING: Final = "one-standby"
-"""Where a second fault goes when the first took down a node that the plan cannot name: one that is still up."""
+"""The target of a second fault if the first took down a symbolic target, whose node is not known in advance.
+
+It resolves to a node that is still up.
+"""
 
 FAILOVER_S: Final = {"fast": 25.0, "default": 45.0}
-"""What a wave that waits for a failover is given, by the cluster's profile, before the next one comes."""
+"""The time allowed for a wave that waits for a failover, by the cluster's profile."""
 
 DCS: Final = "dcs-"
-"""Targets that begin so are members of the DCS, on hosts of their own."""
+"""The prefix of targets that are DCS members, which run on their own hosts."""
 
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """A fault that a scenario may draw. weight: how often, beside the others'. on: see targets, or RANDOM_NODE.
+    """A fault that a scenario may draw.
 
-    until_failover: it lasts until another node leads, at the longest to the end of the load.
+    Attributes:
+        on: A symbolic target, or ``RANDOM_NODE``.
+        weight: How often it is drawn, relative to the other choices.
+        until_failover: Whether the fault lasts until another node is the leader, or at most until the
+            workload ends.
     """
 
     fault: str
@@ -68,11 +78,16 @@ class Choice:
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
-    """What chaos may draw. together: the share of waves in which a second fault comes on top of the first.
+    """The faults and the workload from which a chaos drill is generated.
 
-    rate_per_s: of the load's ops. clients: how many make it. workload: its name, None for the system's own.
-    namesake: what the first wave is drawn from, so that no seed leaves out what the scenario is named for; () for
-    choices. checks: limits beyond those of every scenario.
+    Attributes:
+        together: The probability that a wave has a second fault, which overlaps the first.
+        rate_per_s: The workload's rate of operations.
+        clients: The number of workload clients.
+        workload: The workload's name, or None for the system's default.
+        namesake: The choices for the first wave, so that every seed includes the kind of fault that the
+            scenario is named after. If it is empty, ``choices`` is used.
+        checks: Limits in addition to those that every scenario has.
     """
 
     about: str
@@ -88,7 +103,7 @@ class Scenario:
 SCENARIOS: Final[Registry[Scenario]] = Registry("scenarios", Scenario)
 
 ALIASES: Final[Mapping[str, str]] = {"run": "all"}
-"""Other names of scenarios."""
+"""Alternative names for scenarios."""
 
 
 def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -> DrillSpec:
@@ -116,7 +131,7 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
     while choices and at_s <= duration_s - min(TAIL_S, duration_s * TAIL_SHARE):
         options = choices if timeline else namesake
         if not scenario.namesake and duration_s - at_s < FAILOVER_S[cluster.profile] + 2 * TAIL_S:
-            options = brief  # a short run is not to be spent on one fault
+            options = brief  # do not spend the little time that is left on a single fault
         first = _draw(options, rng, cluster, at_s)
         timeline.append(first)
         if rng.random() < scenario.together:
@@ -145,7 +160,7 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
 
 
 def refuse(drill: DrillSpec, cluster: Cluster) -> None:
-    """Raise UnavailableError, before anything is touched, for a fault that can't be injected here."""
+    """Raise UnavailableError if any of a drill's faults cannot be injected here. This changes nothing."""
     for entry in drill.timeline:
         reason = adapted(fault(str(entry.fault)), cluster).unavailable_reason(cluster)
         if reason is not None:
@@ -175,10 +190,10 @@ def own_workload(cluster: ClusterSpec) -> str:
 
 
 def fits(choice: Choice, cluster: ClusterSpec) -> bool:
-    """Whether the system has what a fault acts on; what only this machine lacks is refused later, with its reason."""
+    """Return whether a fault applies to this cluster. ``refuse`` checks later whether the machine supports it."""
     needs_lease = (
         choice.until_failover and choice.params.get("process") == "manager"
-    )  # only its expiry fails over
+    )  # killing the manager causes a failover only when its lease in the DCS expires
     if choice.on.startswith(DCS) or choice.params.get("kind") == "dcs-only" or needs_lease:
         return bool(cluster.dcs)
     needs_servers = fault(choice.fault).needs_servers or choice.params.get("kind") == "replication-only"
@@ -186,7 +201,7 @@ def fits(choice: Choice, cluster: ClusterSpec) -> bool:
 
 
 def _can_bite(choice: Choice, first: TimelineEntry, cluster: ClusterSpec) -> bool:
-    """Whether a second fault can take effect while the first lasts."""
+    """Return whether a second fault can take effect while the first is active."""
     if first.fault not in TAKES_DOWN:
         return True
     if str(first.on).startswith(DCS):
@@ -201,7 +216,11 @@ def _draw(
     at_s: float,
     beside: TimelineEntry | None = None,
 ) -> TimelineEntry:
-    """Draw a fault, its target and its end. beside: the one it comes on top of."""
+    """Draw a fault, its target and its duration.
+
+    Args:
+        beside: The first fault of the wave, if this is the second.
+    """
     choice = rng.choices(choices, [option.weight for option in choices])[0]
     on = choice.on
     if on == RANDOM_NODE:

@@ -1,8 +1,8 @@
-"""Runs of a campaign on the workers of a Dask cluster.
+"""Executes a campaign's runs on the workers of a Dask cluster.
 
-A worker runs the same command that the local executor would. The files that the command names travel with it and the
-store of a run that did not pass travels back, so no file system need be shared. Dask starts a lost worker's runs again
-elsewhere, and gives one result for each.
+A worker runs the same command as the local executor would. The files that the command refers to are sent with
+it, and the store of a run that did not pass is sent back, so no shared file system is needed. If a worker is
+lost, Dask restarts its runs on other workers and returns one result for each.
 
 Source: Dask.distributed documentation, "Worker Resources", "Resilience" and "Worker State Machine".
 """
@@ -34,7 +34,7 @@ from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.pace import scaled, scaled_deadline_ns
 
 RESOURCE: Final = "labs"
-"""The resource by which a worker says how many labs it carries at once."""
+"""The Dask resource with which a worker declares how many labs it can run at once."""
 CONNECT_TIMEOUT_S: Final = 10.0
 NO_WORKER_TIMEOUT_S: Final = 120.0
 LOOK_S: Final = 1.0
@@ -42,7 +42,11 @@ _RESUME: Final = "finished runs are stored; run the same command with --resume t
 
 
 class DaskExecutor:
-    """Runs on Dask workers. stores: the folder into which the stores of runs are brought."""
+    """Executes runs on Dask workers.
+
+    Args:
+        stores: The local directory into which the runs' stores are copied.
+    """
 
     def __init__(self, client: Client, places: int, stores: Path) -> None:
         self.places = places
@@ -50,14 +54,17 @@ class DaskExecutor:
         self._stores = stores
 
     async def run(self, words: Sequence[str]) -> RunEnd:
-        """See Executor. Raises UnavailableError when the scheduler is lost, or has had no worker for two minutes."""
+        """Run a command on a worker. See ``Executor.run``.
+
+        Raises UnavailableError if the scheduler is lost, or has had no worker for ``NO_WORKER_TIMEOUT_S``.
+        """
         key = f"outlast-{secrets.token_hex(8)}"
         files = {word: Path(word).read_bytes() for word in words if word.startswith("/")}
         try:
             end, packed = await self._result(key, words, files)
         except UnavailableError:
             raise
-        except Exception as error:  # whatever a worker raised comes back as it is
+        except Exception as error:  # Dask re-raises any exception from the worker
             if self._client.status != "running" or isinstance(error, CancelledError):
                 raise UnavailableError("lost the connection to the Dask scheduler", hint=_RESUME) from error
             return RunEnd(HarnessError.exit_code, {"error": {"message": f"the Dask worker failed: {error}"}})
@@ -70,7 +77,7 @@ class DaskExecutor:
     async def _result(
         self, key: str, words: Sequence[str], files: Mapping[str, bytes]
     ) -> tuple[RunEnd, bytes]:
-        # As JSON: Dask would take an argument that equals a task's key for that task's result.
+        # Pass JSON, because Dask would replace an argument that equals a task's key with that task's result.
         request = json.dumps([key, list(words)])
         future = self._client.submit(_run_on_worker, request, files, key=key, resources={RESOURCE: 1})
         try:
@@ -88,9 +95,10 @@ class DaskExecutor:
 
 @contextlib.asynccontextmanager
 async def connected(address: str) -> AsyncIterator[tuple[Client, int]]:
-    """Yield a client of the scheduler at ``tcp://…`` or ``tls://…``, and how many labs its workers carry together.
+    """Connect to the scheduler at ``tcp://…`` or ``tls://…``, and yield the client and the total lab capacity.
 
-    Raises UnavailableError when it does not answer, no worker offers labs, or one has another version of Outlast.
+    Raises UnavailableError if the scheduler does not respond, no worker offers labs, or a worker has a
+    different version of Outlast.
     """
     async with contextlib.AsyncExitStack() as stack:
         try:
@@ -122,7 +130,7 @@ async def connected(address: str) -> AsyncIterator[tuple[Client, int]]:
 
 
 async def _places(client: Client) -> dict[str, int]:
-    """Return how many labs each worker carries, by its address; those that carry none are left out."""
+    """Return how many labs each worker can run, by its address. Workers that offer no labs are omitted."""
     try:
         if client.scheduler is None:
             raise ConnectionError
@@ -138,13 +146,13 @@ async def _places(client: Client) -> dict[str, int]:
 
 
 async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunEnd, bytes]:
-    """Run a command on this worker; return how it ended and, unless it passed, its store as a zip archive.
+    """Run a command on this worker. Return its result and, unless it passed, its store as a zip archive.
 
-    Dask lets a task that nobody wants any more run to its end, so this one looks for itself and ends its run.
+    Dask does not interrupt a cancelled task, so this task polls its own state and stops the run itself.
     """
     key, words = json.loads(request)
     worker = get_worker()
-    folder = Path(worker.local_directory, key)  # Dask removes it after a worker that was killed
+    folder = Path(worker.local_directory, key)  # Dask cleans this up if the worker is killed
     copies = {word: folder / str(number) / Path(word).name for number, word in enumerate(files)}
     for word, copy in copies.items():
         copy.parent.mkdir(mode=0o700, parents=True)  # the file may hold passwords

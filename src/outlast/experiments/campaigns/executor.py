@@ -1,7 +1,7 @@
-"""Executors make the runs of a campaign. The local one starts a process for each.
+"""Executors, which perform a campaign's runs. The local executor starts a process for each run.
 
-A run is an ordinary ``outlast`` command, so anything that can start a program can be an executor. If the campaign is
-killed, the kernel signals its runs, which remove their labs as on Ctrl-C.
+A run is an ordinary ``outlast`` command, so anything that can start a program can be an executor. If the
+campaign is killed, the kernel signals its runs, which then remove their labs as they do on Ctrl-C.
 """
 
 from __future__ import annotations
@@ -33,27 +33,30 @@ T = TypeVar("T")
 
 END_TIMEOUT_S: Final = 60.0
 LAB_BYTES: Final = 1 << 30
-"""Memory that is left to each lab: three nodes with their load, and what judges them, take less than half of it."""
+"""The memory budget for one lab. Three nodes, their workload and the checkers use less than half of it."""
 ROOMY_SHARE: Final = 0.7 * WANTED_SHARE_MAX
-"""Where programs waited for a core in less of the time, there is room for more labs."""
+"""The CPU pressure below which there is room for more labs."""
 START_GAP_S: Final = 12.0
-"""Between two starts on one core, once labs outnumber cores: in step, all would work at once and then all wait."""
+"""The interval between starts, per core, when there are more labs than cores.
+
+Labs that started together would all need the CPU at the same time, and then all be idle at the same time.
+"""
 REPORT_BYTES_MAX: Final = 1 << 28
 LAST_CHARS: Final = 300
 TRIES_MAX: Final = 3
-"""How often a run is started at most, while this machine is overloaded."""
+"""The maximum number of attempts for a run that is inconclusive, for example because of overload."""
 
 
 class Executor(Protocol):
-    """What makes runs. places: how many it can make at once."""
+    """Performs the runs of a campaign."""
 
     @property
     def places(self) -> int:
-        """How many runs at once."""
+        """The maximum number of concurrent runs."""
         ...
 
     async def run(self, words: Sequence[str]) -> RunEnd:
-        """Run ``outlast WORDS --json`` to its end and return how it ended; when cancelled, leave nothing of it."""
+        """Run ``outlast WORDS --json`` and return its result. If this is cancelled, it cleans up the run."""
         ...
 
 
@@ -67,10 +70,13 @@ class ReusesLabs(Protocol):
 
 
 class LocalExecutor:
-    """Runs on this machine. stores: the folder below which each run has one of its own for its store.
+    """Executes runs on this machine.
 
-    places: None to find out. It then begins with per_core a core, and goes by how long the programs of each run had to
-    wait for a core, as far as free memory allows.
+    Args:
+        places: The number of concurrent runs, or None to adapt it to the CPU pressure that each run measures.
+            Free memory limits how far it can grow.
+        stores: The parent directory of the runs' stores. Each run gets its own subdirectory.
+        per_core: The initial number of runs per core if ``places`` is None.
     """
 
     def __init__(self, places: int | None, stores: Path, per_core: int = 1) -> None:
@@ -81,11 +87,10 @@ class LocalExecutor:
         self._start_ns = 0
 
     async def run(self, words: Sequence[str]) -> RunEnd:
-        """See Executor."""
         return await self._adapting(self._run_process(words))
 
     async def _adapting(self, run: Coroutine[Any, Any, RunEnd]) -> RunEnd:
-        """Await a run, and adapt the number of places to how long its programs waited for a core."""
+        """Await a run, and adjust the number of concurrent runs to the CPU pressure that it measured."""
         places = self.places
         self._running += 1
         try:
@@ -116,11 +121,11 @@ class LocalExecutor:
             raise
         code = process.returncode or 0
         if code < 0:
-            await sweep()  # killed, it could not remove its lab's folder
+            await sweep()  # a killed run cannot remove its lab's directory
         return run_end(code, out, said, folder)
 
     async def _wait_for_turn(self) -> None:
-        """Keep bring-ups apart, and with them the failovers that follow."""
+        """Stagger the starts of labs, which also staggers the failovers that follow."""
         cores = _capacity.cores()
         gap_ns = int(START_GAP_S * NS_PER_S / cores) if self.places > cores and self._running > 1 else 0
         self._start_ns = max(now_ns(), self._start_ns + gap_ns)
@@ -138,20 +143,24 @@ async def start_outlast(
         stderr=stderr,
         limit=REPORT_BYTES_MAX,
         env={**os.environ, RUNS: str(folder), "OUTLAST_CHAOS_LOG_DIR": str(folder)},
-        start_new_session=True,  # a Ctrl-C meant for us must not reach it before we have asked it to end
+        start_new_session=True,  # Ctrl-C must reach only this process, which then stops the child
         preexec_fn=partial(die_with_parent, signal.SIGTERM),
     )
 
 
 def run_end(code: int, out: bytes, errors: bytes, folder: Path) -> RunEnd:
-    """Return how a run ended, from its exit code, stdout and stderr. folder: holds its store."""
+    """Build a run's result from its exit code, stdout and stderr.
+
+    Args:
+        folder: The directory that contains the run's store.
+    """
     return RunEnd(code, _document(out, folder) or _crash(code, errors))
 
 
 async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] | None:
-    """Return a run's report, starting it again while the machine is overloaded. None if no attempt proves anything.
+    """Run a command and return its report, retrying if the run is inconclusive.
 
-    Raises UnavailableError for what cannot be run.
+    Return None if every attempt was inconclusive. Raises UnavailableError if the command refuses to run.
     """
     for _try in range(TRIES_MAX):
         end = await executor.run(words)
@@ -164,7 +173,10 @@ async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] 
 
 
 async def together(works: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
-    """Return what several coroutines return; the first error ends all of them, and is raised once they have ended."""
+    """Run coroutines concurrently and return their results.
+
+    The first exception cancels the others, and is raised once they have all ended.
+    """
     try:
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(work) for work in works]
@@ -179,20 +191,23 @@ def _places_by_memory() -> int:
 
 
 def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
-    """Return a run's report: as it was printed; where an error ended it after its first fault, as it is stored."""
+    """Return the report that a run printed, or None if its output is not JSON.
+
+    If an error ended the run after its first fault, return the stored report instead.
+    """
     try:
         printed: dict[str, Any] = json.loads(out)
     except ValueError:
         return None
     if "error" in printed:
-        from outlast.history.store import is_stored, load_run  # here: few runs end so
+        from outlast.history.store import is_stored, load_run  # imported late: rarely needed
         from outlast.report.run_report import run_report
 
         for store in filter(is_stored, folder.glob("*/")):
             report = run_report(*load_run(store), store)
             if report.faults:
                 return report.to_document()
-    drill: dict[str, Any] = printed["drills"][0] if "drills" in printed else printed  # chaos has it in a list
+    drill: dict[str, Any] = printed["drills"][0] if "drills" in printed else printed  # chaos prints a list
     return drill
 
 

@@ -17,17 +17,23 @@ _VALUE: Final = re.compile(r"(?:\[[^\]]*\]|\{[^}]*\}|\"[^\"]*\"|'[^']*'|[^,])+")
 _RANGE: Final = re.compile(r"(\d{1,9})\.\.(\d{1,9})")
 
 Settings = tuple[str, ...]
-"""``key=value`` texts."""
+"""A set of settings, each as a ``key=value`` string."""
 
 
 def grid(
     sets: Sequence[str], axes: Mapping[str, Sequence[str]] | None = None, draw: int | None = None
 ) -> tuple[Settings, tuple[Settings, ...]]:
-    """Return the settings that all runs share, and those of each cell.
+    """Return the settings that all runs share, and the settings of each cell.
 
-    sets: ``key=value``, ``key=a,b`` or ``key=20..60``; commas within brackets and quotes belong to a value. axes: what
-    else cells differ in, by key. draw: how many cells to sample; the same arguments give the same sample, so that a
-    campaign can be resumed. Raises ConfigError for an unknown key, an empty range, and too many cells.
+    Args:
+        sets: Settings of the form ``key=value``, ``key=a,b`` or ``key=20..60``. Commas inside brackets or
+            quotes are part of a value.
+        axes: Further dimensions of the grid, each with its values.
+        draw: The number of cells to sample. The same arguments give the same sample, so that a campaign can
+            be resumed.
+
+    Raises:
+        ConfigError: A key is unknown, a range is empty, or there are too many cells.
     """
     split_overrides(sets)
     fixed = []
@@ -61,7 +67,7 @@ def grid(
 
 
 def _sample(sizes: Sequence[int], count: int) -> list[tuple[int, ...]]:
-    """Return distinct points of a grid that has more than count, in order, spread evenly along every axis.
+    """Return ``count`` distinct points of a larger grid, sorted, and spread evenly along every axis.
 
     Source: McKay, Beckman and Conover, Technometrics 21 (1979), Latin hypercube sampling.
     """

@@ -1,22 +1,26 @@
-"""A matrix: a view of a campaign whose cells are drills on systems with profiles, each beside its manager's model.
+"""A matrix: a campaign with one cell for each combination of drill, system and profile.
 
-The campaign makes one run at a time, in this process, cell after cell. Each run has a fresh lab and its own seed, and
-keeps its store. A cell that cannot run is skipped with the reason. The document is written after every cell, so what
-was measured before an interruption can be read.
+Each cell's downtime is compared with its manager's outage model. The runs are executed one at a time in this
+process, cell after cell. Each run has its own seed and keeps its store. It gets a fresh lab unless its cell
+names an existing one. A cell that cannot run is skipped, and the reason is recorded. The document is written
+after every cell, so the results so far survive an interruption.
 
     matrix.json  {"format": "outlast-matrix", "version": 1, "document": {
-      "matrix": name, "verdict", "complete": whether all cells are there,
-      "systems": […], "profiles": […], "names": [the drills' names], "runs": asked for a cell,
+      "matrix": name, "verdict", "complete": whether all cells have finished,
+      "systems": […], "profiles": […], "names": [the drills' names], "runs": requested runs per cell,
       "seed", "replay", "store", "started", "duration_s",
-      "cells": [{"system", "profile", "drill", "title", "sync", "verdict", "reason": why it was skipped, else null,
-                 "runs": how many ended, "outage_s": SPREAD, "rejoin_s": SPREAD, "acked": sum, "acked_lost": sum,
-                 "two_writers_s": the worst, "model": {"outage_s", "reason"}, "within_model": true, false or null,
-                 "replay": the command that repeats its first run, "stores": [one folder a run]}],
+      "cells": [{"system", "profile", "drill", "title", "sync", "verdict",
+                 "reason": why it was skipped, or null, "runs": finished runs,
+                 "outage_s": SPREAD, "rejoin_s": SPREAD, "acked": sum, "acked_lost": sum,
+                 "two_writers_s": the worst, "model": {"outage_s", "reason"},
+                 "within_model": true, false or null,
+                 "replay": the command that repeats its first run, "stores": [one directory per run]}],
       "drills": [each run as ``drill --json`` prints it]}}
 
-SPREAD is {"median", "interval": [low, high] or null below six runs, "min", "max", "values": […]} in seconds, or null
-without a value. A run that ended by an error of its cluster counts as a failure, or as invalid if overload of this
-machine may have caused it. One that ended by an error of the lab counts as unknown. "reason" has the error's words.
+SPREAD is {"median", "interval": [low, high] or null below six runs, "min", "max", "values": […]} in seconds,
+or null if there are no values. A run that ends with a cluster error counts as a failure, or as invalid if
+overload of this machine may have caused the error. A run that ends with a lab error counts as unknown. In
+both cases, "reason" holds the error message.
 """
 
 from __future__ import annotations
@@ -48,12 +52,18 @@ from outlast.run.request import RunRequest
 from outlast.run.unjudged import error_finding
 
 LAB: Final = "lab:"
-"""Before the name of a lab that is up or attached, which is taken as it is in place of a system."""
+"""The prefix that selects a running or attached lab instead of a system. The lab is used unchanged."""
 
 
 @dataclass(frozen=True, slots=True)
 class MatrixPlan:
-    """What is set side by side. systems: presets or files; drills: names or files; runs: of each cell."""
+    """The combinations that a matrix compares.
+
+    Attributes:
+        systems: Preset names, cluster files, or lab names with the prefix ``LAB``.
+        drills: Drill names or files.
+        runs: The number of runs per cell.
+    """
 
     systems: Sequence[str]
     profiles: Sequence[str]
@@ -63,7 +73,11 @@ class MatrixPlan:
 
 @dataclass(frozen=True, slots=True)
 class _Cell:
-    """A drill on a system with a profile. request: what ``outlast drill`` would be asked, without the seed."""
+    """One combination of drill, system and profile.
+
+    Attributes:
+        request: The equivalent request for ``outlast drill``. Each run replaces its seed.
+    """
 
     source: str
     name: str
@@ -74,14 +88,13 @@ class _Cell:
     errors: list[OutlastError] = field(default_factory=list)
 
     def report(self) -> CellReport:
-        """Return its verdict and figures."""
         verdicts = [run.verdict for run in self.runs]
         reason = None
         for error in self.errors:
             reason = error.reason if isinstance(error, MissingExtraError) else error.message
             if isinstance(error, ClusterError):
                 verdicts.append(error_finding(error).verdict)
-            elif not isinstance(error, UnavailableError):  # a HostError is our fault, not the system's
+            elif not isinstance(error, UnavailableError):  # a HostError is Outlast's failure
                 verdicts.append(Verdict.UNKNOWN)
         return CellReport(
             *(self.source, self.spec.profile, self.drill.name, self.drill.title, self.spec.sync),
@@ -90,7 +103,7 @@ class _Cell:
 
 
 class _Matrix(CampaignRows):
-    """Runs the cells for the campaign, and stores the matrix whenever the campaign has finished one."""
+    """The executor and the result store of a matrix's campaign. It saves the matrix after each finished cell."""
 
     places = 1
 
@@ -126,7 +139,7 @@ class _Matrix(CampaignRows):
         )
 
     async def run_cell(self, settings: str, seed: int) -> RunEnd:
-        """See RunsCells."""
+        """Run a cell once on a fresh lab, or on the existing lab that the cell names."""
         cell = self._cells[settings]
         place = f"{settings} {cell.drill.name} on {cell.source}, {cell.spec.profile}"
         cell.request.say(f"{place}, run {seed - self.plan.seed + 1} of {self.report.runs}")
@@ -169,9 +182,13 @@ class _Matrix(CampaignRows):
 async def run_matrix(
     plan: MatrixPlan, request: RunRequest, shown: Callable[[CellReport], None] = lambda _cell: None
 ) -> MatrixReport:
-    """Run all cells and return the report. shown: is given each cell as soon as it is finished.
+    """Run all cells and return the report.
 
-    Raises ConfigError, before anything is started, for a mistake in the plan or in its files.
+    Args:
+        shown: Receives each cell as soon as it has finished.
+
+    Raises:
+        ConfigError: The plan or one of its files is invalid. This is raised before anything is started.
     """
     cells = [
         _cell(request, source, profile, name)
@@ -188,7 +205,7 @@ async def run_matrix(
 
 
 def figure_range(values: Sequence[float]) -> FigureRange | None:
-    """Return the median, least, greatest and all of some seconds; None when there are none."""
+    """Summarise durations in seconds by their median, minimum and maximum. Return None if there are none."""
     if not values:
         return None
     median = round(statistics.median(values), 3)
@@ -236,7 +253,7 @@ def _cell(request: RunRequest, source: str, profile: str, name: str) -> _Cell:
 
 
 def _check_some(cells: Sequence[_Cell], check: Callable[[DrillSpec, ClusterSpec], None]) -> None:
-    """Raise the first ConfigError if a check refuses every cell."""
+    """Raise the first cell's ConfigError if ``check`` rejects every cell."""
     errors = []
     for cell in cells:
         try:

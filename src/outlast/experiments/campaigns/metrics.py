@@ -1,4 +1,4 @@
-"""A campaign's progress for Prometheus, on 127.0.0.1 for as long as it runs."""
+"""Serves a running campaign's progress as Prometheus metrics on 127.0.0.1."""
 
 from __future__ import annotations
 
@@ -16,12 +16,16 @@ from outlast.report.statistics import wilson
 
 
 class CampaignMetrics(Collector):
-    """Reads a campaign at each scrape. store: None until it has begun."""
+    """A Prometheus collector that reads the campaign's results at each scrape.
+
+    Attributes:
+        store: The campaign's store, or None until the campaign has started.
+    """
 
     store: CampaignStore | None = None
 
     def collect(self) -> list[Metric]:
-        """Return the runs, the interval of the failure rate and the outages of each cell."""
+        """Return each cell's run counts, the confidence interval of its failure rate, and its downtime."""
         if self.store is None:
             return []
         keys = ["drill", "settings"]
@@ -52,7 +56,10 @@ class CampaignMetrics(Collector):
 
 @contextlib.contextmanager
 def serving_metrics(port: int) -> Iterator[tuple[CampaignMetrics, int]]:
-    """Serve for the length of a with block; yield what is served and the port (0: any). Raises UnavailableError."""
+    """Serve metrics for the duration of a ``with`` block, and yield the collector and the port.
+
+    Port 0 selects a free port. Raises UnavailableError if the port cannot be bound.
+    """
     metrics, registry = CampaignMetrics(), CollectorRegistry()
     registry.register(metrics)
     try:

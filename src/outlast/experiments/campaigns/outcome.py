@@ -1,7 +1,7 @@
-"""The result of one run of a campaign: a row of its table, or the reason to start the run again.
+"""Converts the result of a campaign's run into a row of its table, or into a reason to retry the run.
 
-A run that ended with ``pass`` or ``fail`` proves something. One on an overloaded machine, or without a verdict, does
-not, and is started again.
+A run with the verdict ``pass`` or ``fail`` is conclusive. A run is retried if overload made it invalid, or if
+an error other than a refusal ended it without a verdict.
 """
 
 from __future__ import annotations
@@ -17,20 +17,25 @@ from outlast.report.findings import CheckResult
 from outlast.report.suite_report import SKIPPED
 
 REFUSED: Final = 64
-"""The exit code of a run that would be refused again: bad usage or configuration, or something unavailable."""
+"""The exit code for which a retry is pointless: invalid usage or configuration, or an unavailable feature."""
 
 _COPIED: Final = (
     *("connect_outage_s", "rejoin_s", "acked", "acked_lost", "two_writers_s"),
     *("duration_s", "started", "replay", "postgresql_version", "version_warning"),
 )
-"""What a row has from its run's report, by the same names."""
+"""The fields that are copied unchanged from a run's report to its row."""
 
 _CHANGING: Final = re.compile(r"\d+(\.\d+)?")
 
 
 @dataclass(frozen=True, slots=True)
 class RunEnd:
-    """How a run ended. code: of its exit. document: what ``--json`` printed: a drill's report, or {"error": …}."""
+    """The result of a run's process.
+
+    Attributes:
+        code: The exit code.
+        document: The output of ``--json``, which is a drill's report or {"error": …}.
+    """
 
     code: int
     document: Mapping[str, Any]
@@ -38,7 +43,7 @@ class RunEnd:
 
     @property
     def disturbed(self) -> str:
-        """Why the run proves nothing although another attempt might; "" otherwise."""
+        """Why the run is inconclusive and should be retried, or "" if it should not."""
         if "error" in self.document:
             message = self.document["error"]["message"]
             return "" if self.code == REFUSED else f"the run ended without a verdict: {message}"
@@ -69,7 +74,11 @@ def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> Campa
 
 
 def signature(checks: Sequence[Mapping[str, Any]]) -> str:
-    """Return what failed and why: each check with its causes, else its anomalies, else its words without numbers."""
+    """Return a string that identifies a kind of failure, so that similar failures can be grouped.
+
+    It names each check with its causes, or else its anomalies. A check that has neither, and no numeric
+    value, is identified by its summary with the numbers removed.
+    """
     return " + ".join(
         f"{check['name']} ({why})" if (why := _why(check)) else check["name"] for check in checks
     )
@@ -83,5 +92,5 @@ def _why(check: Mapping[str, Any]) -> str:
 
 
 def _line(text: str) -> str:
-    """Return the first line of what a program said: the rest is in the run's report."""
+    """Return the first line of a message. The run's report has the rest."""
     return text.partition("\n")[0]

@@ -1,7 +1,9 @@
-"""Looks for a schedule of faults under which a cluster loses a write, has two writers, or does not recover.
+"""Searches for a schedule of faults under which a cluster loses a write, has two writers, or does not recover.
 
-Each fault of the primary is first tried alone, for longer than a failover takes. From then on a schedule that showed a
-transition never seen before gets one more fault, at the moment of that transition: managers go wrong between states.
+The search is coverage-guided. It first tries each fault on its own, except those on a standby, for longer
+than a failover takes. A schedule that causes a new state transition is then extended with one more fault at
+the moment of that transition, because managers tend to go wrong between states. Each schedule costs one run
+on a real cluster, and has at most ``FAULTS_MAX`` faults.
 
 Source: Meng, Pîrlea, Roychoudhury and Sergey, Greybox Fuzzing of Distributed Systems, CCS 2023.
 """
@@ -31,7 +33,7 @@ FIRST_S: Final = 3.0
 TAIL_S: Final = 8.0
 FAULTS_MAX: Final = 3
 EXPLORE: Final = 0.2
-"""The share of a guided search's runs that are drawn at random all the same."""
+"""The fraction of a guided search's runs that use a completely random schedule."""
 
 _ON_NODES: Final = (
     Choice("net_partition", ""),
@@ -46,12 +48,21 @@ _ON_NODES: Final = (
     Choice("process_pause", "", params={"process": "server"}),
     Choice("process_kill", "", params={"process": "server"}),
 )
-"""Those that leave a primary running, and so have the longest track record, come first."""
+"""The faults to try on nodes.
+
+The list starts with faults that leave the primary running, because those have the longest track record of
+exposing failures.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class FaultSpace:
-    """What schedules are made of. faults: each on its target, for as long as a failover may take."""
+    """The faults from which schedules are built.
+
+    Attributes:
+        faults: One entry for each fault and target. Each lasts for ``failover_s``.
+        failover_s: The time allowed for a failover, which is slightly longer than the outage model predicts.
+    """
 
     spec: ClusterSpec
     workload: WorkloadSpec
@@ -61,7 +72,7 @@ class FaultSpace:
 
     @classmethod
     def of(cls, cluster: Cluster) -> FaultSpace:
-        """Return all that can be done to a cluster here; it need not be up."""
+        """Return the faults that can be injected into a cluster on this machine. The cluster need not be running."""
         spec, failover_s = cluster.spec, float(round(cluster.model.outage_s) + FIRST_S)
         choices = [
             replace(choice, on=target)
@@ -84,12 +95,12 @@ class FaultSpace:
         return cls(spec, workload, faults, failover_s)
 
     def draw(self, rng: random.Random, at_s: float) -> TimelineEntry:
-        """Return any fault, for any time up to that of a failover."""
+        """Return a random fault at ``at_s``, with a random duration of at most ``failover_s``."""
         lasts_s = round(rng.uniform(2.0, self.failover_s), 1)
         return replace(rng.choice(self.faults), at_s=round(at_s, 1), heal=lasts_s)
 
     def drill(self, schedule: Schedule) -> DrillSpec:
-        """Return the drill of a schedule. How long the cluster is out is up to the faults, as long as it comes back."""
+        """Return the drill for a schedule. Its downtime limit is so generous that it only requires recovery."""
         duration_s = round(max(entry.at_s + float(entry.heal or 0) for entry in schedule) + TAIL_S, 1)
         outage_s = duration_s + 2 * self.failover_s
         limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": outage_s}
@@ -105,7 +116,7 @@ class FaultSpace:
 
 
 def describe(schedule: Schedule) -> str:
-    """Return a schedule in one line."""
+    """Describe a schedule in one line."""
     return "; ".join(
         " ".join(map(str, [entry.fault or entry.action, *entry.params.values()]))
         + (f" on {entry.on}" if entry.on else "")
@@ -115,7 +126,15 @@ def describe(schedule: Schedule) -> str:
 
 
 class Explorer:
-    """Proposes schedules. guided: False draws each at random, for comparison. coverage: the transitions seen so far."""
+    """Proposes the schedules to run.
+
+    Args:
+        guided: Whether to extend schedules that found new transitions. If False, every schedule is random,
+            which serves as a baseline for comparison.
+
+    Attributes:
+        coverage: The transitions that have been seen so far.
+    """
 
     def __init__(self, space: FaultSpace, rng: random.Random, *, guided: bool) -> None:
         self.space = space
@@ -136,7 +155,11 @@ class Explorer:
         return tuple(space.draw(rng, FIRST_S + after_s) for after_s in (0.0, *later))
 
     def learn(self, schedule: Schedule, report: Mapping[str, Any]) -> None:
-        """Note what a run showed. One that failed leads nowhere: more faults on top would fail in the same way."""
+        """Record a run's transitions, and remember the new ones as points at which to add a fault.
+
+        Only schedules that passed are extended, because a failing schedule would fail in the same way with
+        more faults.
+        """
         is_open = self._guided and report["verdict"] == "pass" and len(schedule) < FAULTS_MAX
         for at_s, edge in _edges(report["transitions"]):
             if is_open and edge not in self.coverage and at_s > schedule[-1].at_s:
@@ -157,7 +180,13 @@ def _edges(transitions: Sequence[Mapping[str, Any]]) -> Iterator[tuple[float, tu
 
 @dataclass(slots=True)
 class Counterexample:
-    """One kind of failure. run: the number of the first that showed it, whose schedule and store these are."""
+    """One kind of failure that the search found.
+
+    Attributes:
+        run: The number of the first run that failed in this way. ``schedule``, ``reason`` and ``store`` are
+            from that run.
+        times: The number of runs that failed in this way.
+    """
 
     signature: str
     run: int
@@ -169,7 +198,13 @@ class Counterexample:
 
 @dataclass(slots=True)
 class ScheduleSearch:
-    """Runs what an explorer proposes. folder: for drill files. runs: that ended. passed: of these."""
+    """Runs the schedules that an explorer proposes.
+
+    Attributes:
+        folder: The directory for the generated drill files.
+        runs: The number of finished runs.
+        passed: The number of runs that passed.
+    """
 
     explorer: Explorer
     executor: Executor
@@ -181,11 +216,13 @@ class ScheduleSearch:
 
     @property
     def failed(self) -> int:
-        """How many runs failed."""
         return sum(failure.times for failure in self.failures.values())
 
     async def run(self, seed: int, runs: int, *, keep_going: bool) -> None:
-        """Make so many runs, or stop after the first failure. Raises UnavailableError for what cannot be run."""
+        """Run up to ``runs`` schedules. Unless ``keep_going`` is set, start no more after the first failure.
+
+        Raises UnavailableError if a drill cannot be run.
+        """
         numbers = iter(range(1, runs + 1))
 
         async def work() -> None:
@@ -195,7 +232,7 @@ class ScheduleSearch:
         await together(work() for _ in range(self.executor.places))
 
     async def step(self, number: int, seed: int) -> None:
-        """Run the next schedule, as the run of that number. Raises UnavailableError."""
+        """Run the next schedule as run ``number``, and record its result. Raises UnavailableError."""
         schedule = self.explorer.propose()
         space, file = self.explorer.space, self.folder / f"{number}.yaml"
         file.write_text(written_drill(space.drill(schedule), space.spec))

@@ -1,9 +1,13 @@
-"""The smallest schedule of faults that still fails, found by leaving faults out and running what remains.
+"""Shrinks a failing drill to a minimal schedule of faults that still fails.
 
-Delta debugging: halves of the schedule are tried alone and left out, then quarters, and so on, until no single fault
-can be left out. Runs are not exact: a schedule is run a few times, and counts as failing when it fails in enough of
-them. What a shorter schedule leaves idle is cut out of it, so that it also takes less time. The faults just
-before the failure are tried first, which as a rule saves all the long runs. Then load, cluster and faults are reduced.
+The algorithm is delta debugging. It tries each half of the schedule alone, then each quarter alone and left
+out, and so on, until no single fault can be removed. For n faults, it tries about 2 log n schedules if one
+fault causes the failure, and O(n²) at worst. Runs are not deterministic, so each schedule is run several
+times and counts as failing if enough of the runs fail.
+
+The idle time that removed faults leave behind is cut out, so a shorter schedule also runs faster. The faults
+just before the failure are tried first, which usually avoids all the long runs. Finally, the workload, the
+cluster and the remaining faults are reduced.
 
 Source: Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, IEEE TSE 28 (2002), ddmin.
 """
@@ -30,7 +34,7 @@ from outlast.workloads import WORKLOADS
 
 SUSPECTS: Final = 2
 UNREPLICATED_S: Final = 1.0
-"""A write may be lost to a fault that comes so much later."""
+"""A fault that comes up to this long after a write can still cause the write to be lost."""
 RATE_MIN: Final = 20.0
 NARROWER: Final = {
     "all": "majority",
@@ -41,12 +45,12 @@ NARROWER: Final = {
 }
 
 Kept = tuple[int, ...]
-"""The places, in the timeline of the whole drill, of the faults that a schedule keeps."""
+"""The faults that a schedule keeps, as indexes into the original drill's timeline in time order."""
 
 
 @dataclass(frozen=True, slots=True)
 class Repeats:
-    """How often a schedule is run, and how many of these runs must fail."""
+    """A schedule counts as failing if at least ``needed`` out of ``of`` runs fail."""
 
     needed: int
     of: int
@@ -54,7 +58,11 @@ class Repeats:
 
 @dataclass(slots=True)
 class Tally:
-    """The results of the runs of one schedule. store: of a run that failed."""
+    """The results of the runs of one schedule.
+
+    Attributes:
+        store: The store of a run that failed, or "".
+    """
 
     failed: int = 0
     runs: int = 0
@@ -62,10 +70,13 @@ class Tally:
 
 
 async def smallest(kept: Kept, fails: Callable[[Kept], Awaitable[bool]]) -> Kept:
-    """Return a part of a failing schedule that fails, and from which no single fault can be left out.
+    """Return a subset of a failing schedule that still fails, and from which no single fault can be removed.
 
-    fails: runs a schedule. It is asked about twice the logarithm of the number of faults where one of them does it, at
-    most the square. What fails without any fault has an empty schedule.
+    The result is empty if the drill also fails without any fault.
+
+    Args:
+        fails: Runs a schedule and returns whether it failed. For n faults, it is called about 2 log n times
+            if one fault causes the failure, and O(n²) times at worst.
     """
     parts = 2
     while len(kept) > 1:
@@ -85,10 +96,10 @@ async def smallest(kept: Kept, fails: Callable[[Kept], Awaitable[bool]]) -> Kept
 
 
 def with_faults(drill: DrillSpec, kept: Kept) -> DrillSpec:
-    """Return a drill with some of its timeline only, and without the time that the rest took.
+    """Return the drill with only the kept timeline entries, shortened by the time that the others took.
 
-    Between two that stay there is as much time as the first had until its next, or the second since the one before,
-    whichever is more. A timeline in which something repeats keeps its times.
+    The gap between two kept entries is the larger of two original gaps: the one after the first entry, and
+    the one before the second. If any entry repeats, the original times are kept.
     """
     whole = sorted(drill.timeline, key=lambda entry: entry.at_s)
     if len(kept) == len(whole) or any(entry.every_s for entry in whole):
@@ -107,7 +118,7 @@ def with_faults(drill: DrillSpec, kept: Kept) -> DrillSpec:
 
 
 def suspects(drill: DrillSpec, history: History, findings: Sequence[Mapping[str, Any]]) -> Kept:
-    """Return the last faults before the first operation that failed checks give as evidence; () when they give none."""
+    """Return the last faults before the earliest operation in the findings' evidence, or () if there is none."""
     ops = [op for finding in findings for piece in finding["evidence"] for op in piece["ops"]]
     if not ops:
         return ()
@@ -124,7 +135,7 @@ class Reproducer:
     cluster: ClusterSpec
 
     def text(self) -> str:
-        """Return its drill file."""
+        """Return the contents of a drill file for this drill and cluster."""
         return written_drill(self.drill, self.cluster)
 
 
@@ -164,7 +175,7 @@ def _fewer_nodes(case: Reproducer) -> Reproducer:
 
 
 Reduction = Callable[[Reproducer], Reproducer]
-"""Makes a case smaller, or returns an equal one."""
+"""Returns a smaller reproducer, or an equal one if it cannot be reduced in this way."""
 
 
 def _of_entry(place: int, change: Callable[[TimelineEntry], TimelineEntry]) -> Reduction:
@@ -189,7 +200,7 @@ def _without(name: str, entry: TimelineEntry) -> TimelineEntry:
 
 
 def reductions(case: Reproducer) -> Iterator[tuple[str, Reduction]]:
-    """Yield the ways in which a case may get smaller, each with its name: first those that make runs cheaper."""
+    """Yield each way to reduce a reproducer, with a description. Those that make runs cheaper come first."""
     yield "a lower rate", _lower_rate
     yield "one node fewer", _fewer_nodes
     yield "fewer clients", _fewer_clients
@@ -204,10 +215,16 @@ def reductions(case: Reproducer) -> Iterator[tuple[str, Reduction]]:
 
 @dataclass(slots=True)
 class Shrinker:
-    """Runs parts of a failed drill. blamed: the checks that failed; others are no sign of the same failure.
+    """Runs reduced versions of a failed drill to find the smallest one that still fails.
 
-    seeds: one for each run. folder: for the drill files that are tried. say: is told of each step. tallies: of all that
-    was tried, by the text of its file.
+    Attributes:
+        whole: The original drill and its cluster.
+        blamed: The checks that failed originally. A failure of any other check does not count as a
+            reproduction.
+        seeds: Provides a seed for each run.
+        folder: The directory for the generated drill files.
+        say: Receives a progress message for each step.
+        tallies: The results of every reproducer that was tried, keyed by the text of its drill file.
     """
 
     whole: Reproducer
@@ -220,7 +237,11 @@ class Shrinker:
     tallies: dict[str, Tally] = field(default_factory=dict)
 
     async def fewest_faults(self, first: Kept = ()) -> Reproducer | None:
-        """Return the smallest schedule that fails; None when the whole does too rarely. first: is tried before it."""
+        """Return the drill with a minimal failing schedule, or None if the full schedule fails too rarely.
+
+        Args:
+            first: A subset of the faults to try before the full schedule.
+        """
 
         def part(kept: Kept) -> Reproducer:
             return replace(self.whole, drill=with_faults(self.whole.drill, kept))
@@ -234,7 +255,7 @@ class Shrinker:
         return None
 
     async def reduce(self, case: Reproducer) -> Reproducer:
-        """Return a failing case with each of its reductions applied for as long as it still fails."""
+        """Apply each reduction repeatedly for as long as the drill still fails, and return the result."""
         for what, reduction in reductions(case):
             try:
                 while (smaller := reduction(case)) != case and await self._fails(smaller, what):
@@ -246,7 +267,7 @@ class Shrinker:
     async def repeat(
         self, case: Reproducer, runs: int, is_enough: Callable[[Tally], bool] = lambda _tally: False
     ) -> Tally:
-        """Run a case again so many times, or until the result is clear. Raises UnavailableError."""
+        """Run a reproducer ``runs`` times, or until ``is_enough`` returns True. Raises UnavailableError."""
         tally, file = Tally(), self.folder / "case.yaml"
         file.write_text(case.text())
         while runs and not is_enough(tally):
@@ -256,7 +277,7 @@ class Shrinker:
         return tally
 
     async def _fails(self, case: Reproducer, what: str) -> bool:
-        """Whether a case fails often enough: it is run until that is decided, and never again."""
+        """Return whether a reproducer fails often enough. It is run until that is decided, and the result is cached."""
         if (text := case.text()) not in self.tallies:
             self.say(f"trying {what}")
             tally = self.tallies[text] = await self.repeat(case, self.repeats.of, self._is_decided)
@@ -268,7 +289,7 @@ class Shrinker:
         return tally.failed >= self.repeats.needed or passed > self.repeats.of - self.repeats.needed
 
     async def _once(self, file: Path, tally: Tally, seed: int) -> None:
-        """Run a schedule once, again while the machine is too busy; what proves nothing to the end is not counted."""
+        """Run a drill once, with retries, and add the result to ``tally`` unless every attempt is inconclusive."""
         report = await judged(self.executor, ["drill", str(file), "--seed", str(seed)])
         if report is None:
             return
@@ -279,5 +300,5 @@ class Shrinker:
 
 
 def all_faults(drill: DrillSpec) -> Kept:
-    """Return the whole schedule of a drill."""
+    """Return the schedule that keeps all of a drill's faults."""
     return tuple(range(len(drill.timeline)))

@@ -1,4 +1,4 @@
-"""The timings that ``tune`` measures on a system, chosen by the system's own model."""
+"""Uses a system's outage model to choose the timeout settings that ``tune`` measures."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.systems.tuning import Timing as Timing
 
 
 def knob_of(spec: ClusterSpec) -> Knob:
-    """Return how a cluster's manager is tuned. Raises UnavailableError."""
+    """Return the tunable timeout of a cluster's manager. Raises UnavailableError if there is none."""
     knob = system(spec.system).knob
     if knob is None:
         names = sorted(name for name, other in SYSTEMS.items() if other.knob)
@@ -26,10 +26,15 @@ def knob_of(spec: ClusterSpec) -> Knob:
 def timings_within(
     rto_s: float, cluster: Callable[[Sequence[str]], ClusterSpec], fixed: Sequence[str] = ()
 ) -> list[Timing]:
-    """Return the least patient timing, and the most patient one whose model of an outage stays within rto_s.
+    """Return the shortest valid timing, and the longest one whose modelled downtime is within ``rto_s``.
 
-    cluster: returns the cluster with a timing. fixed: settings that stay as they are; with the deciding one among
-    them there is only one timing. Raises UnavailableError.
+    Args:
+        cluster: Returns the cluster's spec with a timing applied.
+        fixed: Settings that must not be varied. If they include the main timeout, only that timing is
+            returned.
+
+    Raises:
+        UnavailableError: The system has no manager to tune.
     """
     spec, own = cluster(()), {text.partition("=")[0]: text for text in fixed}
     knob = knob_of(spec)

@@ -22,22 +22,29 @@ from outlast.report._connections import downtime_s
 
 FAULT_AT_S: Final = 3.0
 AFTER_S: Final = 10.0
-"""A manager that had given the primary up when a disturbance ended has promoted another by then."""
+"""How long a run continues after a disturbance. A failover that the disturbance triggered has finished by then."""
 RECOVERY_S: Final = 5.0
-"""Whether the old primary comes back is not asked here."""
+"""The recovery time is short, because ``tune`` does not test whether the old primary rejoins."""
 UNNOTICED_S: Final = 1.5
-"""Writes do not go through the DCS: a longer gap means that the primary stepped down."""
+"""The longest gap in writes that is tolerated during a DCS outage.
+
+Writes do not go through the DCS, so a longer gap means that the primary stepped down.
+"""
 SILENCES: Final = ("stall", "partition")
-"""The disturbances that a manager's rule is about."""
+"""The disturbances to which the bounds in ``Knob.rule_s`` apply."""
 REACH: Final = 4
-"""A boundary is looked for up to this multiple of what is wanted or expected."""
+"""The search for a boundary stops at this multiple of the largest requested or expected amount."""
 
 
 @dataclass(frozen=True, slots=True)
 class Disturbance:
-    """Something that a cluster should ride out.
+    """A fault that a cluster should tolerate without a failover, up to some amount.
 
-    unit: of its amount. parameter: of the fault, which takes the amount; without one the amount is how long it lasts.
+    Attributes:
+        unit: The unit of the amount.
+        parameter: The fault's parameter that takes the amount. If it is "", the amount is the fault's
+            duration.
+        most: The largest amount to try.
     """
 
     fault: str
@@ -57,7 +64,12 @@ DISTURBANCES: Final[Mapping[str, Disturbance]] = {
 
 @dataclass(frozen=True, slots=True)
 class Boundary:
-    """The greatest amount that was forgiven, and the least that was not: None when all that were tried were."""
+    """The limit up to which a disturbance is tolerated.
+
+    Attributes:
+        forgiven: The largest amount that was tolerated.
+        too_much: The smallest amount that was not tolerated, or None if every amount that was tried was.
+    """
 
     forgiven: float
     too_much: float | None
@@ -65,9 +77,14 @@ class Boundary:
 
 @dataclass(frozen=True, slots=True)
 class Tolerance:
-    """What one timing does.
+    """The measurements for one timing.
 
-    forgives: by disturbance. rule_s: see Knob. outage_s: None when writes did not come back. runs: that it took.
+    Attributes:
+        forgives: The boundary for each disturbance.
+        rule_s: The documented bounds on a tolerated stall. See ``Knob.rule_s``.
+        outage_s: The downtime after the primary lost power, or None if there was no failover or writes did
+            not resume.
+        runs: The number of runs that the measurements took.
     """
 
     timing: Timing
@@ -77,9 +94,9 @@ class Tolerance:
     runs: int
 
     def reliably(self, name: str) -> float:
-        """Return the amount of a disturbance that is forgiven wherever in the manager's loop it begins.
+        """Return the amount of a disturbance that is tolerated wherever in the manager's loop it begins.
 
-        One run may have been lucky, by as much as the two ends of the manager's rule are apart.
+        A single run may overestimate it by as much as the difference between the two bounds in ``rule_s``.
         """
         forgiven, (surely_s, at_most_s) = self.forgives[name].forgiven, self.rule_s
         return (
@@ -95,9 +112,11 @@ class Tolerance:
 async def boundary(
     guesses: Sequence[float], within: float, most: float, fails: Callable[[float], Awaitable[bool]]
 ) -> Boundary:
-    """Return an amount that does not fail and one that does, no more than within apart.
+    """Bisect for an amount that is tolerated and an amount that is not, at most ``within`` apart.
 
-    guesses: tried first, each unless an earlier answer settles it; then the amount is doubled, up to most.
+    Args:
+        guesses: The amounts to try first. A guess is skipped if an earlier result already decides it. If none
+            fails, the amount is doubled until it fails or reaches ``most``.
     """
     low, high = 0.0, None
     while low < most if high is None else high - low > within or any(low < guess < high for guess in guesses):
@@ -111,7 +130,7 @@ async def boundary(
 
 
 def disturbed(name: str, amount: float, spec: ClusterSpec) -> TimelineEntry:
-    """Return the fault of a disturbance. Raises UnavailableError where there is nothing for it to hit."""
+    """Return the timeline entry for a disturbance. Raises UnavailableError if the cluster lacks its target."""
     kind, target = DISTURBANCES[name], "primary"
     if name == "dcs":
         if not spec.dcs and not any(service.kind == "monitor" for service in spec.services):
@@ -121,7 +140,7 @@ def disturbed(name: str, amount: float, spec: ClusterSpec) -> TimelineEntry:
         target = "dcs-all" if spec.dcs else "monitor"
     if not kind.parameter:
         return TimelineEntry(at_s=FAULT_AT_S, fault=kind.fault, on=target, heal=float(amount))
-    # Twice as long as the manager takes to give a primary up.
+    # The fault lasts twice as long as the longest stall that the manager may tolerate.
     lasts_s = 2.0 * knob_of(spec).rule_s(spec)[1]
     return TimelineEntry(
         at_s=FAULT_AT_S, fault=kind.fault, on=target, heal=lasts_s, params={kind.parameter: amount}
@@ -129,7 +148,12 @@ def disturbed(name: str, amount: float, spec: ClusterSpec) -> TimelineEntry:
 
 
 class Tuner:
-    """Measures timings. folder: for drill files. within_s: how exactly a boundary in time is wanted."""
+    """Measures the tolerance and the downtime of a cluster with different timings.
+
+    Args:
+        folder: The directory for the generated drill files.
+        within_s: The precision with which to find a boundary that is a duration.
+    """
 
     def __init__(
         self, executor: Executor, folder: Path, seed: int, within_s: float, say: Callable[[str], None]
@@ -142,9 +166,12 @@ class Tuner:
         self._say = say
 
     async def measure(self, timing: Timing, spec: ClusterSpec, wanted: Mapping[str, float]) -> Tolerance:
-        """Return what a cluster with a timing forgives of stalls and of all that is wanted.
+        """Measure a timing's downtime, and its tolerance of stalls and of each disturbance in ``wanted``.
 
-        wanted: amounts by disturbance. Raises ClusterError when a run proves nothing. About five runs a disturbance.
+        Each disturbance takes about five runs. Raises ClusterError if a run is inconclusive.
+
+        Args:
+            wanted: The amount of each disturbance that the user wants the cluster to tolerate.
         """
         rule_s, runs = knob_of(spec).rule_s(spec), itertools.count(1)
 
@@ -175,9 +202,11 @@ class Tuner:
     async def _run(
         self, spec: ClusterSpec, entry: TimelineEntry, after_s: float, *, changes: int
     ) -> tuple[int, float | None]:
-        """Run a fault. Returns how often the leader changed, and the outage: None when it did not end.
+        """Run one fault. Return the number of leader changes, and the downtime or None if it did not end.
 
-        changes: of leader, as they are wanted. A run that misses that while the machine is too busy is begun again.
+        Args:
+            changes: The expected number of leader changes. A run that misses it because the machine is
+                overloaded is retried.
         """
         duration_s = FAULT_AT_S + after_s
         drill = DrillSpec(
@@ -211,7 +240,7 @@ class Tuner:
 
 
 def pareto_front(measured: Sequence[Tolerance]) -> list[Tolerance]:
-    """Return the timings that no other beats, by being as good in every respect and better in one."""
+    """Return the timings that are not dominated: no other is as good in every respect and better in one."""
     merits = [
         (tolerance, (-tolerance.outage_s, *(limit.forgiven for limit in tolerance.forgives.values())))
         for tolerance in measured
@@ -227,6 +256,6 @@ def pareto_front(measured: Sequence[Tolerance]) -> list[Tolerance]:
 
 
 def recommended(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, float]) -> Tolerance | None:
-    """Return the timing that forgives the longest stalls among those that meet all objectives; None when none does."""
+    """Return the timing that tolerates the longest stalls among those that meet all objectives, or None."""
     fitting = [tolerance for tolerance in pareto_front(measured) if not tolerance.shortfalls(rto_s, wanted)]
     return max(fitting, key=lambda tolerance: tolerance.forgives["stall"].forgiven, default=None)

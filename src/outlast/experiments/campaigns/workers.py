@@ -1,6 +1,7 @@
 """Runs drills on this machine in long-lived processes, which import Outlast once and may keep a lab between runs.
 
-``cli/campaign_worker.py`` is the other end. The kernel signals each worker when its campaign ends.
+The worker's side is in ``cli/campaign_worker.py``. The kernel signals each worker when the campaign's process
+ends.
 """
 
 from __future__ import annotations
@@ -27,16 +28,20 @@ _EXIT: Final = b'{"exit": '
 
 
 def runs_per_core(drills: Sequence[DrillSpec]) -> int:
-    """Return how many runs a core begins with: two where drills mostly wait, one where they keep it busy."""
+    """Return the initial number of runs per core: two if the drills are mostly idle, or else one."""
     rates = [workload.rate_per_s for drill in drills for workload in drill.workloads()]
     is_light = all(rate is not None and rate <= LIGHT_RATE_PER_S for rate in rates)
     return 2 if is_light and not any(drill.fast_forward for drill in drills) else 1
 
 
 class _WorkerProcess:
-    """One worker process. folder: where it stores runs; its lab can write nowhere else.
+    """One worker process.
 
-    drill: the arguments of the run whose lab it holds, without the seed; None if it holds none.
+    Args:
+        folder: The directory in which it stores runs. Its lab cannot write anywhere else.
+
+    Attributes:
+        drill: The arguments, without the seed, of the run whose lab it has kept, or None if it has no lab.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, folder: Path, errors: IO[bytes]) -> None:
@@ -55,7 +60,7 @@ class _WorkerProcess:
         return cls(process, folder, errors)
 
     async def run(self, words: Sequence[str], *, reuse: bool) -> RunEnd:
-        """Make one run, and move its store to a directory of its own."""
+        """Execute one run, and move its store to a separate directory."""
         process, printed, line = self._process, b"", b""
         assert process.stdin is not None and process.stdout is not None
         process.stdin.write(json.dumps({"words": words, "reuse": reuse}).encode() + b"\n")
@@ -80,13 +85,13 @@ class _WorkerProcess:
                 await asyncio.wait_for(process.communicate(b""), scaled(END_TIMEOUT_S))
             process.kill()
         if await process.wait() < 0:
-            await sweep()  # killed, it could not remove its lab's directory
+            await sweep()  # a killed worker cannot remove its lab's directory
         self._errors.close()
-        shutil.rmtree(self._folder, ignore_errors=True)  # what an interrupted run has recorded
+        shutil.rmtree(self._folder, ignore_errors=True)  # discard the recordings of an interrupted run
 
 
 class WorkerExecutor(LocalExecutor):
-    """A LocalExecutor for drills that keeps its processes. ``close`` must be awaited at the end."""
+    """A ``LocalExecutor`` that reuses its processes for further drills. ``close`` must be awaited at the end."""
 
     def __init__(self, places: int | None, stores: Path, per_core: int = 1) -> None:
         super().__init__(places, stores, per_core)
