@@ -12,7 +12,7 @@ from outlast.run.request import RunRequest
 
 
 class ForeignDrill(Protocol):
-    """A file that has been read and checked."""
+    """A test file in another program's format that has been parsed and validated."""
 
     async def run(self, request: RunRequest) -> CodeCheckReport:
         """Run it on a lab of its own, and remove the lab."""
@@ -20,13 +20,14 @@ class ForeignDrill(Protocol):
 
 
 DRILL_FORMATS: Final[Registry[Callable[[Path, Sequence[str]], ForeignDrill]]] = Registry("drill_formats")
-"""By file suffix, with its dot: a function that reads a file, given the settings that choose programs and versions.
+"""The readers of test files, keyed by file suffix including the dot.
 
-It raises ConfigError for a mistake in the file, and UnavailableError if this machine cannot run it.
+A reader takes the file's path and the settings that select programs and versions. It raises ConfigError if
+the file is invalid, and UnavailableError if this machine cannot run it.
 """
 
 
 def format_of(name: str) -> str | None:
-    """Return the suffix of a file in such a format, or None for an ordinary drill."""
+    """Return a file's suffix if it is in ``DRILL_FORMATS``, or None for an ordinary drill."""
     suffix = Path(name).suffix
     return suffix if suffix not in ("", ".yaml") and suffix in DRILL_FORMATS else None

@@ -25,7 +25,8 @@ def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
 def plan_requested(drill: DrillSpec, request: RunRequest) -> tuple[PlannedDrill, ClusterSpec]:
     """Return a drill's plan, and its cluster with the proxies that its route needs.
 
-    Raises ConfigError for what is wrong on any cluster, and UnavailableError for what cannot run on this one.
+    Raises ConfigError if the drill is invalid for any cluster, and UnavailableError if it cannot run on this
+    one.
     """
     spec = requested_cluster(drill, request)
     if request.lab is None:

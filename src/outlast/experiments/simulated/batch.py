@@ -1,6 +1,6 @@
-"""The work of one worker process: a range of seeds to explore, or findings to polish.
+"""The work of one worker process: a range of seeds to explore, or findings to minimise (see ``Polisher``).
 
-An executor runs it as ``outlast search --simulate --batch FILE``.
+An executor runs a batch as ``outlast search --simulate --batch FILE``.
 """
 
 from __future__ import annotations
@@ -26,13 +26,14 @@ from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SimulationBatch:
-    """What a worker is asked for.
+    """A request to a worker.
 
     Attributes:
-        cluster: As ``to_document`` writes it.
-        seconds: After this time it starts nothing more, once it has done one thing.
-        keep_going: Whether it goes on after an error of the simulation.
-        polish_runs: The runs that each finding in ``polish`` may take.
+        cluster: The cluster's spec, in the form that ``to_document`` returns.
+        seconds: The time after which the worker starts no further seed or finding. It always processes the
+            first one.
+        keep_going: Whether to continue with the next seed after a simulation error.
+        polish_runs: The maximum number of runs for each finding in ``polish``.
     """
 
     cluster: Mapping[str, Any]
@@ -46,10 +47,11 @@ class SimulationBatch:
 
 @dataclass(frozen=True, slots=True, order=True)
 class ScenarioError:
-    """The simulation itself failed with this seed.
+    """An error in the simulation itself, with the seed that caused it.
 
     Attributes:
-        drill: The text of the drill file, if it ran a shrunk scenario. Otherwise it ran the scenario of the seed.
+        drill: The text of the drill file if the error occurred in a shrunk scenario, or "" if it occurred in
+            the seed's original scenario.
     """
 
     seed: int
@@ -59,7 +61,7 @@ class ScenarioError:
 
 @dataclass(slots=True)
 class ShapeTally:
-    """The findings of one shape. ``first`` has the lowest seed."""
+    """Counts the findings that have the same shape. ``first`` is the one with the lowest seed."""
 
     shape: ScenarioShape
     first: SimulatedFinding
@@ -68,7 +70,7 @@ class ShapeTally:
 
 @dataclass(slots=True, kw_only=True)
 class BatchResult:
-    """What a worker found. ``polished`` is in the order of the request, and may end early."""
+    """A worker's results. ``polished`` is in the order of the request, and is shorter if the time ran out."""
 
     version: str
     warnings: tuple[str, ...]
@@ -98,7 +100,7 @@ def simulation(spec: ClusterSpec) -> Iterator[tuple[Simulator, ScenarioSpace]]:
 
 
 def run_batch(batch: SimulationBatch, is_cancelled: Callable[[], bool] = lambda: False) -> BatchResult:
-    """Do a batch. Raises ConfigError and UnavailableError, and KeyboardInterrupt once it is cancelled."""
+    """Run a batch. Raises ConfigError or UnavailableError, or KeyboardInterrupt if it is cancelled."""
     started_s = time.monotonic()
     with simulation(stored_cluster(batch.cluster, "the simulated cluster")) as (simulator, space):
         worker = _BatchWorker(simulator, space, is_cancelled)
@@ -143,13 +145,16 @@ class _BatchWorker:
                 tally.times += 1
 
     def polish(self, finding: SimulatedFinding, runs: int) -> None:
-        """Polish a finding. After an error it stays as it was."""
+        """Minimise a finding. If the simulation fails, the finding is kept unchanged."""
         with self._until_error():
             finding = Polisher(self._space, self._simulate, finding, runs).polished()
         self.result.polished.append(finding)
 
     def _until_error(self) -> contextlib.suppress:
-        """Begin the work on one seed or finding. An error ends that work; ``_simulate`` has recorded it."""
+        """Clear the cache of runs, and return the context in which to process one seed or finding.
+
+        The context suppresses SimulationError, which ``_simulate`` has already recorded.
+        """
         self._runs.clear()
         return contextlib.suppress(SimulationError)
 

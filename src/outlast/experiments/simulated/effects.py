@@ -1,4 +1,4 @@
-"""What the steps of a scenario do to a cluster: as a sentence for its title, and as a class for grouping."""
+"""Describes the effects of a scenario's steps: as a sentence for its title, and as categories for grouping."""
 
 from __future__ import annotations
 
@@ -12,7 +12,12 @@ _ISOLATE: Final = "net_partition (isolate)"
 
 @dataclass(frozen=True, slots=True)
 class _StepMeaning:
-    """Steps with the same ``effect`` can stand for each other. ``clause`` has the fields on, time and to."""
+    """The meaning of one kind of step.
+
+    Attributes:
+        effect: Its category. Steps with the same effect are equivalent when findings are grouped.
+        clause: A template that describes the step, with the fields ``on``, ``time`` and ``to``.
+    """
 
     effect: str
     clause: str
@@ -32,7 +37,7 @@ _MEANINGS: Final = {
             "process_pause (manager)": "the cluster manager on {on} hangs{time}",
         },
         "server down": {
-            # No time for these two: the manager may start the server again before the heal.
+            # These two omit the duration, because the manager may restart the server before the heal.
             "process_kill (server)": "the database on {on} crashes",
             "process_stop (server)": "the database on {on} is shut down",
             "process_pause (server)": "the database on {on} hangs{time}",
@@ -43,7 +48,8 @@ _MEANINGS: Final = {
         },
         "DCS cut": {"net_partition (dcs-only)": "{on} is cut off from the DCS{time}"},
         "DCS down": {"dcs_kill": "{on} is down{time}", "dcs_pause": "{on} hangs{time}"},
-        # A manager has separate code for each action, and so separate defects.
+        # Each action is its own category, because a manager has separate code, and so separate bugs, for
+        # each.
         "restart": {"restart": "an operator restarts {on}"},
         "switchover": {"switchover": "an operator requests a switchover{to}"},
         "failover": {"failover": "an operator forces a failover{to}"},
@@ -66,9 +72,10 @@ _TARGETS: Final = {
 
 
 def step_effect(space: ScenarioSpace, step: ScenarioStep, *, broad: bool) -> tuple[str, str]:
-    """Return the role that a step hits, and what it does there. An unknown fault is like no other.
+    """Return the role that a step targets and the category of its effect. An unknown fault is its own category.
 
-    ``broad`` tells only whether a node stops replicating, or stops taking part in the cluster's decisions.
+    Args:
+        broad: Whether to merge the categories into a few, such as "no replication" and "no coordination".
     """
     role = space.role(step)
     effect = _MEANINGS[step.label].effect if step.label in _MEANINGS else step.label
@@ -80,7 +87,7 @@ def step_effect(space: ScenarioSpace, step: ScenarioStep, *, broad: bool) -> tup
 
 
 def scenario_sentence(space: ScenarioSpace, steps: tuple[ScenarioStep, ...], chars_max: int) -> str:
-    """Return the steps as a sentence. If that is too long, it loses the times, and then its last steps."""
+    """Describe the steps in one sentence. To fit ``chars_max``, drop the durations and then the last steps."""
 
     def sentence(count: int, *, timed: bool) -> str:
         clauses = [_clause(space, steps, place, timed=timed) for place in range(count)]

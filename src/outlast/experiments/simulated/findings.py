@@ -1,4 +1,4 @@
-"""What a simulated run shows, and the drill whose checks fail when a real cluster shows the same."""
+"""Derives the findings of a simulated run, and builds the drill that checks for them on a real cluster."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from outlast.run.stated_limits import judgeable
 from outlast.systems.simulation import SimulatedRun
 
 MARGIN_S: Final = 2.0
-"""By how much a simulated outage must pass its limit: the model is no more exact than that."""
+"""How far a simulated outage must exceed its limit to count. The model is not more accurate than this."""
 TAIL_S: Final = 8.0
-"""How long the load may outlast the allowed outage, so that a longer one can be measured."""
+"""How long the workload may continue after the allowed outage, so that a longer outage can be measured."""
 _ANY_COUNT: Final = 1_000_000
 _TITLE_CHARS: Final = 200
 
@@ -36,24 +36,23 @@ Window = tuple[float, float]
 
 @dataclass(frozen=True, slots=True, order=True)
 class ScenarioShape:
-    """The kind of finding, and each step's fault and role, in order."""
+    """A scenario without its timing: the kind of finding, and each step's fault and target role, in order."""
 
     kind: FindingKind
     steps: tuple[str, ...]
 
     @classmethod
     def of(cls, space: ScenarioSpace, kind: FindingKind, scenario: RandomScenario) -> ScenarioShape:
-        """Return the shape of a scenario."""
         return cls(kind, tuple(f"{step.label} on {space.role(step)}" for step in scenario.steps))
 
     @property
     def rank(self) -> tuple[int, int]:
-        """Sorts the most severe first, and then those that take the fewest faults."""
+        """A sort key: the most severe first, and then the one with the fewest steps."""
         return list(FindingKind).index(self.kind), len(self.steps)
 
 
 def findings(space: ScenarioSpace, scenario: RandomScenario, run: SimulatedRun) -> tuple[FindingKind, ...]:
-    """Return what went wrong in a run, the most severe first. Nothing, if a real run of it would be invalid."""
+    """Return the kinds of failure in a run, the most severe first, or () if a real run would be invalid."""
     if run.ineffective:
         return ()
     windows = _excused_windows(space, scenario)
@@ -91,7 +90,7 @@ def scenario_drill(space: ScenarioSpace, scenario: RandomScenario) -> DrillSpec:
 
 
 def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScenario) -> DrillSpec:
-    """Return a scenario as a drill that fails on this kind of finding. The limits on other kinds are lifted."""
+    """Return a scenario as a drill that fails only on this kind of finding. The other limits are disabled."""
     drill = scenario_drill(space, scenario)
     any_time_s = drill.duration_s + drill.recovery_s
     is_outage = kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
@@ -111,10 +110,11 @@ def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScena
 
 
 def _excused_windows(space: ScenarioSpace, scenario: RandomScenario) -> list[Window]:
-    """Return the times in which no writes are expected, merged and in order.
+    """Return the periods in which an outage is acceptable, merged and in order.
 
-    Each step may cost one failover, and so may a heal that interrupts it. While the DCS has no majority, or two hosts
-    are hit at once, the cluster need not recover until a failover's time after that has ended.
+    Each step may cost one failover, and so may a heal that interrupts that failover. If the DCS has no
+    majority, or two hosts are faulty at once, the cluster need not recover until one failover time after that
+    condition ends.
     """
     failover_s, windows = space.failover_s, []
     for step in scenario.steps:

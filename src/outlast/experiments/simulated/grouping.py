@@ -1,4 +1,9 @@
-"""Groups findings into suspects by what their faults do, and picks the scenario that stands for each."""
+"""Groups findings into suspects by the effects of their faults, and picks a representative scenario for each.
+
+A finding is described by its kind and by each step's target role and effect. The findings are visited from
+the simplest to the most complex, and each joins the first group whose pattern it contains, or else starts a
+new one. This takes O(shapes × groups) comparisons.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +20,18 @@ from outlast.experiments.simulated.scenarios import ScenarioSpace
 from outlast.history.assessment import FindingKind
 
 CANDIDATES_MAX: Final = 3
-"""How many shapes of one suspect are polished, to find the one that is the most reproducible."""
+"""How many shapes of one suspect are minimised, in order to find the most reproducible one."""
 BROAD_FROM_STEPS: Final = 3
-"""Longer scenarios are compared by broad effects: they have so many variants that few would ever meet."""
+"""Scenarios with at least this many steps are compared by broad effects. Few would ever match exactly."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Pattern:
-    """A kind of finding with each step's role and effect. ``is_ordered``: one of the steps is an action."""
+    """A kind of finding, with each step's target role and effect.
+
+    Attributes:
+        is_ordered: Whether the order of the effects matters, which it does if one of the steps is an action.
+    """
 
     kind: FindingKind
     effects: tuple[tuple[str, str], ...]
@@ -30,7 +39,11 @@ class _Pattern:
 
     @classmethod
     def of(cls, space: ScenarioSpace, tally: ShapeTally, *, broad: bool) -> _Pattern:
-        """Faults overlap, so their order is dropped. An action comes before or after a fault, and moves roles."""
+        """Return the pattern of a tally's scenario.
+
+        Consecutive faults overlap, so their order is ignored. An action keeps its position among the faults,
+        because it can change the nodes' roles.
+        """
         steps = tally.first.scenario.steps
         effects: list[tuple[str, str]] = []
         for is_action, part in groupby(steps, lambda step: step.lasts_s is None):
@@ -39,7 +52,7 @@ class _Pattern:
         return cls(tally.shape.kind, tuple(effects), any(step.lasts_s is None for step in steps))
 
     def contains(self, other: _Pattern) -> bool:
-        """Whether it is the other pattern, perhaps with more steps."""
+        """Return whether this pattern equals the other, or extends it with more steps."""
         if self.kind is not other.kind:
             return False
         if not other.is_ordered:
@@ -53,8 +66,9 @@ class FindingGroup:
     """The findings of one suspect.
 
     Attributes:
-        shapes: Those without further steps, the best first. The first stands for the group.
-        times: How many scenarios showed it, with further steps or without.
+        shapes: The shapes that match the group's pattern without extra steps, the best first. The first one
+            represents the group.
+        times: How many scenarios had the finding, with or without extra steps.
     """
 
     shapes: list[ShapeTally]
@@ -76,14 +90,14 @@ def grouped(space: ScenarioSpace, tallies: Iterable[ShapeTally]) -> list[Finding
 
 
 def _importance(group: FindingGroup) -> tuple[int, bool, int, int, ScenarioShape]:
-    """Sorts by severity, then those that most seeds show first, then by fewest steps and by frequency."""
+    """Return a sort key: by severity, then reproduced by at least half of the seeds, fewest steps, and frequency."""
     best = group.shapes[0]
     severity, steps = best.shape.rank
     return severity, _share(best) < 0.5, steps, -group.times, best.shape
 
 
 def _by_shape(tallies: Iterable[ShapeTally]) -> Iterable[ShapeTally]:
-    """Return one tally for each shape, with its most reproducible finding, or else that of its lowest seed."""
+    """Merge the tallies of each shape, keeping the most reproducible finding or else the one with the lowest seed."""
     merged: dict[ScenarioShape, ShapeTally] = {}
     for tally in sorted(tallies, key=lambda one: (-_share(one), -one.first.tried, one.first.seed)):
         merged.setdefault(tally.shape, replace(tally, times=0)).times += tally.times
@@ -91,7 +105,7 @@ def _by_shape(tallies: Iterable[ShapeTally]) -> Iterable[ShapeTally]:
 
 
 def _preference(tally: ShapeTally) -> tuple[float, bool, float, int]:
-    """Sorts the most reproducible first, and then the shortest. Unpolished shapes follow, by their frequency."""
+    """Return a sort key: the most reproducible first, then the shortest. Unpolished shapes follow by frequency."""
     finding = tally.first
     if not finding.tried:
         return 0.0, True, -tally.times, finding.seed

@@ -1,4 +1,4 @@
-"""Random schedules of faults that a real lab can run, drawn from what a simulator models."""
+"""Generates random schedules of faults that a simulator models and that a real lab can also run."""
 
 from __future__ import annotations
 
@@ -21,9 +21,12 @@ from outlast.systems.base import Cluster
 
 FIRST_S: Final = 2.0
 RESTART_S: Final = 5.0
-"""How long after a heal its host may still be starting."""
+"""How long a host may still be starting after its fault is healed."""
 RATES_PER_S: Final = (2.0, 2.0, 10.0, 50.0)
-"""Light loads matter: between two writes all standbys are level, so any of them can win an election."""
+"""The workload rates to draw from.
+
+Low rates matter, because all standbys catch up between two writes, so any of them can win an election.
+"""
 
 PRIMARY: Final = "primary"
 STANDBY: Final = "standby"
@@ -31,7 +34,10 @@ _STANDBY_TARGETS: Final = ("one-standby", "sync-standby")
 _DCS_TARGETS: Final = ("dcs-leader", "dcs-majority", "dcs-all")
 _STEP_COUNTS: Final = (1, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4)
 _LONG_LENGTHS: Final = ((1.1, 1.5), (1.1, 2.0))
-"""Ranges of a fault's length, in failover times. Half of the scenarios have only these, so that all faults overlap."""
+"""Ranges for a fault's duration, as multiples of the failover time.
+
+Half of the scenarios use only these long ranges, so that their faults overlap.
+"""
 _ANY_LENGTHS: Final = ((0.04, 0.4), (0.4, 1.1), *_LONG_LENGTHS)
 _DRAWS_MAX: Final = 20
 
@@ -48,17 +54,17 @@ class ScenarioStep:
 
     @property
     def end_s(self) -> float:
-        """When it is healed."""
+        """The time at which the fault is healed. For an action, this is the time at which it runs."""
         return self.at_s + (self.lasts_s or 0.0)
 
     @property
     def label(self) -> str:
-        """Its name with the parameters that tell it from other faults of that name."""
+        """The step's name, with the parameters that distinguish it from other faults of that name."""
         details = ", ".join(str(value) for key, value in self.params.items() if key != "to")
         return f"{self.name} ({details})" if details else self.name
 
     def entry(self) -> TimelineEntry:
-        """Return it as an entry of a drill's timeline."""
+        """Return the step as an entry of a drill's timeline."""
         kind: dict[str, Any] = (
             {"action": self.name} if self.lasts_s is None else {"fault": self.name, "heal": self.lasts_s}
         )
@@ -67,14 +73,18 @@ class ScenarioStep:
 
 @dataclass(frozen=True, slots=True)
 class RandomScenario:
-    """Steps in order of time, under a load. ``pinned`` adds a client on each node, whatever its role."""
+    """A series of steps in time order, and the workload that runs during them.
+
+    Attributes:
+        pinned: Whether the workload also has a client on each node, regardless of the node's role.
+    """
 
     steps: tuple[ScenarioStep, ...]
     rate_per_s: float
     pinned: bool
 
     def with_steps(self, steps: Sequence[ScenarioStep]) -> RandomScenario:
-        """Return it with other steps, sorted and moved so that the first comes at the usual time."""
+        """Return a copy with other steps, sorted by time and shifted so that the first is at ``FIRST_S``."""
         shift_s = min(step.at_s for step in steps) - FIRST_S
         moved = (replace(step, at_s=round(step.at_s - shift_s, 2)) for step in steps)
         return replace(self, steps=tuple(sorted(moved, key=lambda step: step.at_s)))
@@ -82,12 +92,12 @@ class RandomScenario:
 
 @dataclass(frozen=True, slots=True)
 class ScenarioSpace:
-    """What the scenarios of one cluster are made of.
+    """The steps from which the scenarios for one cluster are drawn.
 
     Attributes:
-        failover_s: The outage that the cluster's settings allow for one failover.
-        choices: For each fault or action, the steps that aim it at each target that it fits.
-        left_out: The faults that no lab of this cluster can have here, each with the reason.
+        failover_s: The downtime that the cluster's settings allow for one failover.
+        choices: For each fault or action, one step for each target that it can be applied to.
+        left_out: The faults that cannot be injected into this cluster on this machine, each with the reason.
     """
 
     spec: ClusterSpec
@@ -114,7 +124,7 @@ class ScenarioSpace:
 
     @classmethod
     def without_faults(cls, spec: ClusterSpec) -> ScenarioSpace:
-        """Return a space that describes scenarios and draws none. It needs no simulator."""
+        """Return a space that can describe scenarios but not draw them. It needs no simulator."""
         return cls(spec, own_workload(spec), unstarted(spec, CLIENT_HOST).model.outage_s, ())
 
     def draw(self, seed: int) -> RandomScenario:
@@ -132,17 +142,17 @@ class ScenarioSpace:
         return RandomScenario(tuple(steps), rng.choice(RATES_PER_S), pinned=rng.random() < 0.9)
 
     def role(self, step: ScenarioStep) -> str:
-        """Return what a step's target is when the drill starts: ``primary``, ``standby``, or a part of the DCS."""
+        """Return the role of a step's target when the drill starts: ``primary``, ``standby``, or a DCS target."""
         names = [node.name for node in self.spec.nodes]
         if step.on in (PRIMARY, names[0]):
             return PRIMARY
         return STANDBY if step.on in (*_STANDBY_TARGETS, *names) else step.on
 
     def is_runnable(self, steps: Sequence[ScenarioStep]) -> bool:
-        """Whether a real lab can be expected to find each step's target, and to see the step take effect."""
+        """Return whether a real lab can be expected to resolve every step's target, and every step to take effect."""
         for place, step in enumerate(steps):
             earlier = steps[:place]
-            # Roles are certain only while nothing but standbys has been hit.
+            # The roles are certain only if all earlier steps targeted standbys.
             roles_hold = all(self.role(other) == STANDBY for other in earlier)
             if step.on == PRIMARY and not roles_hold:
                 return False
@@ -167,7 +177,7 @@ class ScenarioSpace:
         is_degraded = bool(earlier) and all(self.role(step) == STANDBY for step in earlier)
         odds = [_odds(steps[0], is_degraded=is_degraded) for steps in self.choices]
         targets = rng.choices(self.choices, odds)[0]
-        # Little happens to a cluster until its primary is hit, so that is favoured until it has been.
+        # Little happens to a cluster until its primary is hit, so favour the primary until a step has hit it.
         weights = [
             3 if not is_hit and self.role(step) == PRIMARY and "to" not in step.params else 1
             for step in targets
@@ -179,12 +189,16 @@ class ScenarioSpace:
         return replace(step, at_s=round(at_s, 2), lasts_s=lasts_s)
 
     def _draw_gap_s(self, rng: random.Random) -> float:
-        """Return the time since the last step: a race with it, while it goes unnoticed, or around its failover."""
+        """Return a random delay after the previous step.
+
+        The new step either races with the previous one, comes before that is detected, or comes around the
+        failover.
+        """
         low, high = rng.choice(((0.002, 0.06), (0.06, 0.7), (0.06, 0.7), (0.6, 1.1)))
         return rng.uniform(low, high) * self.failover_s
 
     def _clash(self, first: ScenarioStep, second: ScenarioStep) -> bool:
-        """Whether two steps may meet on one host, where one would undo the other or leave it nothing to act on."""
+        """Return whether two steps may overlap on a host, so that one undoes the other or leaves it no target."""
         role = self.role(first)
         if role in (PRIMARY, STANDBY):
             may_meet = role == self.role(second) and (
@@ -202,16 +216,20 @@ class ScenarioSpace:
 
 
 def _odds(step: ScenarioStep, *, is_degraded: bool) -> int:
-    """Return the weight of a fault or action. ``is_degraded``: only standbys have been hit so far."""
+    """Return the weight with which a fault or action is drawn.
+
+    Args:
+        is_degraded: Whether there are earlier steps, and all of them targeted standbys.
+    """
     if step.lasts_s is None:
         return 6 if is_degraded else 1  # most actions need a primary, and few scenarios still have one
-    # The ways to lose a whole host are much alike. Partial failures differ, and make nodes disagree.
+    # The ways to lose an entire host are similar. Partial failures vary more, and make the nodes disagree.
     is_partial = step.params.get("process") == MANAGER or step.params.get("kind", "isolate") != "isolate"
     return 2 if is_partial else 1
 
 
 def _aimed(entry: TimelineEntry, spec: ClusterSpec) -> Iterator[ScenarioStep]:
-    """Yield a fault or action on its usual target, and on every other of that kind."""
+    """Yield a step for a fault or action on its usual target, and one for every other target of the same kind."""
     name, usual = entry.fault or str(entry.action), entry.on or PRIMARY
     step = ScenarioStep(name, usual, dict(entry.params), lasts_s=None if entry.action else 1.0)
     nodes = [node.name for node in spec.nodes]

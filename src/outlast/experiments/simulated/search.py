@@ -1,7 +1,8 @@
-"""Runs random scenarios on a simulated cluster in worker processes, and groups what they show into suspects.
+"""Runs random scenarios on a simulated cluster in worker processes, and groups their findings into suspects.
 
-A scenario and its findings follow from its seed alone, and each shape is represented by its lowest seed. So a search of
-a number of scenarios gives the same suspects however its seeds are split among workers.
+The search first simulates batches of consecutive seeds, and then minimises a few scenarios of each suspect. A
+scenario and its findings depend only on its seed, and each shape is represented by its lowest seed. A search
+of a fixed number of scenarios therefore gives the same suspects however the seeds are divided among workers.
 """
 
 from __future__ import annotations
@@ -36,13 +37,19 @@ from outlast.history.assessment import FindingKind
 from outlast.systems.simulation import SimulatedRun, SimulationError
 
 BATCH_SIZES: Final = (100, 500)
-"""A worker's first batch and its largest, in scenarios: each batch starts a process, and Ctrl-C loses the open ones."""
+"""The number of scenarios in a worker's first batch, and in its largest.
+
+Small batches are wasteful because each one starts a process. Large ones lose more work on Ctrl-C.
+"""
 EXPLORING_SHARE: Final = 0.8
-"""Of a time budget. The rest is for polishing."""
+"""The fraction of the time budget for exploring. The rest is for minimising the findings."""
 START_S: Final = 2.0
-"""What is left of a budget must cover the start of a worker."""
+"""The time that a worker takes to start. It is subtracted from the remaining budget."""
 POLISH_RUNS: Final = (16, 120)
-"""The least and the most for one shape. Between them, all shapes share a quarter as many runs as scenarios."""
+"""The minimum and the maximum number of runs for minimising one shape.
+
+Within these bounds, the shapes share a budget of one run for every four scenarios that were explored.
+"""
 POLISH_BATCH_RUNS: Final = 500
 
 
@@ -50,12 +57,12 @@ class BatchExecutor(LocalExecutor):
     """A LocalExecutor for work that starts no lab."""
 
     async def _wait_for_turn(self) -> None:
-        """Start at once: there are no bring-ups to keep apart."""
+        """Do not wait: without labs, there are no starts to stagger."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SearchLimits:
-    """A search ends at the first of its limits, and without ``keep_going`` at an error of the simulation."""
+    """The limits of a search. It ends at the first one reached or, without ``keep_going``, at a simulation error."""
 
     scenarios: int | None = None
     seconds: float | None = None
@@ -64,13 +71,14 @@ class SearchLimits:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Suspect:
-    """One way in which the simulated cluster breaks. Only a real run of its drill can confirm it.
+    """One way in which the simulated cluster fails. Only a real run of its drill can confirm it.
 
     Attributes:
         shape: The steps of ``drill``, each with the role that its target has at the start.
-        seed: With which the simulation of ``drill`` gives ``run``.
-        times: How many scenarios showed it, with these faults or others that do the same.
-        tried: With how many other seeds the drill was simulated; 0 if no time was left. ``shown`` of them showed it.
+        seed: The seed with which simulating ``drill`` gives ``run``.
+        times: How many scenarios had this finding, with the same faults or with equivalent ones.
+        shown: How many of the ``tried`` seeds reproduced the finding.
+        tried: The number of other seeds with which the drill was simulated, or 0 if no time was left.
     """
 
     kind: FindingKind
@@ -97,9 +105,9 @@ class SimulatedSearchResult:
 
 
 class SimulatedSearch:
-    """One search. ``result`` has what was found so far, also after ``run`` was cancelled or has raised.
+    """One search. ``result`` returns the findings so far, even if ``run`` was cancelled or raised an error.
 
-    Raises UnavailableError if the cluster cannot be simulated.
+    The constructor raises UnavailableError if the cluster cannot be simulated.
     """
 
     def __init__(
@@ -109,7 +117,7 @@ class SimulatedSearch:
         self._space = ScenarioSpace.without_faults(spec)
         self._batch = SimulationBatch(cluster=to_document(spec))
         self._executor, self._say = executor, say
-        self._first_seed = random.Random(seed).getrandbits(32)  # searches with adjacent seeds share nothing
+        self._first_seed = random.Random(seed).getrandbits(32)  # so that adjacent seeds do not overlap
         self._explored: dict[int, BatchResult] = {}
         self._polished: dict[ScenarioShape, SimulatedFinding] = {}
         self._polish_errors: list[ScenarioError] = []
@@ -117,7 +125,7 @@ class SimulatedSearch:
         self._seconds = 0.0
 
     async def run(self, limits: SearchLimits) -> None:
-        """Explore, then polish a few scenarios of each suspect. Raises UnavailableError and SimulationError."""
+        """Explore, and then minimise a few scenarios of each suspect. Raises UnavailableError or SimulationError."""
         started_s, budget_s = time.monotonic(), math.inf if limits.seconds is None else limits.seconds
         self._keep_going = limits.keep_going
         try:
@@ -127,7 +135,7 @@ class SimulatedSearch:
             self._seconds = time.monotonic() - started_s
 
     def result(self) -> SimulatedSearchResult:
-        """Return what has been found."""
+        """Return the findings so far."""
         batches = list(self._counted())
         return SimulatedSearchResult(
             scenarios=sum(batch.scenarios for batch in batches),
@@ -162,7 +170,7 @@ class SimulatedSearch:
 
     async def _polish(self, until_s: float) -> None:
         groups, places = self._groups(), self._executor.places
-        # If time runs out, it should be the second choices that go without.
+        # Order every group's best shape before any second-best, so that those are skipped if time runs out.
         tallies = [
             tally for n in range(CANDIDATES_MAX) for group in groups for tally in group.shapes[n : n + 1]
         ]
@@ -171,7 +179,7 @@ class SimulatedSearch:
         scenarios = sum(batch.scenarios for batch in self._counted())
         runs = max(POLISH_RUNS[0], min(POLISH_RUNS[1], scenarios // (4 * len(tallies))))
         count = min(len(tallies), max(places, math.ceil(len(tallies) * runs / POLISH_BATCH_RUNS)))
-        parts = (tallies[start::count] for start in range(count))  # each begins with its most severe
+        parts = (tallies[start::count] for start in range(count))  # each part starts with its most severe
         self._say(f"shrinking {len(groups)} suspects")
 
         async def work() -> None:
@@ -209,7 +217,10 @@ class SimulatedSearch:
         return result
 
     def _counted(self) -> Iterator[BatchResult]:
-        """Yield the batches in order of seeds, up to the one that ends the search: later ones ran only by chance."""
+        """Yield the batches in seed order, up to the one whose error ended the search.
+
+        Later batches are ignored, because whether they ran depends on the workers' timing.
+        """
         for _, batch in sorted(self._explored.items()):
             yield batch
             if batch.errors and not self._keep_going:
@@ -220,7 +231,7 @@ class SimulatedSearch:
         return grouped(self._space, map(self._best, tallies))
 
     def _best(self, tally: ShapeTally) -> ShapeTally:
-        """Return a tally with its polished finding, if it has one. That may have fewer steps."""
+        """Return a tally with its minimised finding, if there is one. That finding may have a different shape."""
         if (finding := self._polished.get(tally.shape)) is None:
             return tally
         return ShapeTally(ScenarioShape.of(self._space, finding.kind, finding.scenario), finding, tally.times)
@@ -242,5 +253,5 @@ class SimulatedSearch:
 
 
 def _left_s(until_s: float) -> float | None:
-    """Return the time that a worker which starts now has for its work; None for no limit."""
+    """Return the time that is available to a worker that starts now, or None if there is no limit."""
     return None if until_s == math.inf else max(0.0, until_s - time.monotonic() - START_S)

@@ -1,7 +1,9 @@
-"""Makes a failing scenario small, in two stages.
+"""Minimises a failing scenario in two stages.
 
-``reduced`` only drops steps and takes a few runs, so every finding can have it. ``Polisher`` takes up to some hundred
-runs, and is for one scenario of each shape. Both depend on nothing but their arguments.
+``reduced`` only removes steps, one at a time. It takes a few runs, so it is applied to every finding.
+``Polisher`` also adjusts times and the workload by hill climbing, to make the finding reproducible with more
+seeds. It takes up to about a hundred runs, so it is applied to at most one scenario of each shape. Both are
+deterministic.
 """
 
 from __future__ import annotations
@@ -31,10 +33,11 @@ _SHORTER: Final = 0.8
 
 @dataclass(frozen=True, slots=True)
 class SimulatedFinding:
-    """A scenario that shows a kind of finding with this seed, and the run that did.
+    """A scenario and a seed that produce a kind of finding, and the resulting run.
 
     Attributes:
-        tried: With how many further seeds it was run. ``shown`` counts those that showed the finding too.
+        shown: How many of the ``tried`` seeds also produced the finding.
+        tried: The number of further seeds with which the scenario was run.
     """
 
     kind: FindingKind
@@ -46,7 +49,7 @@ class SimulatedFinding:
 
 
 def reduced(space: ScenarioSpace, simulate: Simulate, finding: SimulatedFinding) -> SimulatedFinding:
-    """Return a finding without the steps that it does not need with its own seed."""
+    """Remove the steps that are not needed to reproduce a finding with its own seed."""
     while True:
         steps = finding.scenario.steps
         # Most findings need one fault of the primary and nothing else.
@@ -62,10 +65,10 @@ def reduced(space: ScenarioSpace, simulate: Simulate, finding: SimulatedFinding)
 
 
 class Polisher:
-    """Makes a finding simple and likely to show on a real cluster, whose timing no seed predicts.
+    """Simplifies a finding, and makes it more likely to reproduce on a real cluster, whose timing no seed predicts.
 
     Args:
-        runs: About how many runs it may take.
+        runs: The approximate maximum number of simulated runs.
     """
 
     def __init__(
@@ -79,7 +82,7 @@ class Polisher:
         self._hits = 0
 
     def polished(self) -> SimulatedFinding:
-        """Return the best scenario found, with the share of fresh seeds that show its finding."""
+        """Return the best finding, with a count of how many fresh seeds reproduce it."""
         self._try(self._best.scenario)
         while any(self._try_steps(fewer) for fewer in _without_one(self._best.scenario.steps)):
             pass
@@ -91,7 +94,7 @@ class Polisher:
         return replace(best, shown=shown, tried=len(fresh))
 
     def _strengthen(self) -> None:
-        """Move towards a scenario that fails with every seed."""
+        """Try neighbouring scenarios until one fails with every seed, or none is an improvement."""
         while self._hits < len(self._seeds):
             if not any(self._try(near, gain=1) for near in self._neighbours(self._best.scenario)):
                 return
@@ -111,7 +114,7 @@ class Polisher:
                     yield scenario.with_steps([*steps[:place], *later])
 
     def _shorten(self) -> None:
-        """Heal each fault earlier, as long as earlier still would also do: a real cluster needs that margin."""
+        """Shorten each fault while an even shorter one would still fail, which leaves a margin for a real cluster."""
         for place in range(len(self._best.scenario.steps)):
             while self._runs_left > 0:
                 steps = self._best.scenario.steps
@@ -129,7 +132,7 @@ class Polisher:
         return self._try(self._best.scenario.with_steps(self._space.by_role(steps)))
 
     def _try(self, scenario: RandomScenario, gain: int = 0) -> bool:
-        """Adopt a scenario if it fails with as many seeds as the best so far, and ``gain`` more."""
+        """Adopt a scenario, and return True, if it fails with at least ``gain`` more seeds than the best so far."""
         if self._runs_left <= 0 or not self._space.is_runnable(scenario.steps):
             return False
         needed = max(1, self._hits + gain)
@@ -152,7 +155,7 @@ class Polisher:
 
 
 def _without_one(steps: Sequence[ScenarioStep]) -> Iterator[tuple[ScenarioStep, ...]]:
-    """Yield the steps without the last, without the one before it, and so on."""
+    """Yield the steps with one of them removed, starting with the last."""
     for place in reversed(range(len(steps) if len(steps) > 1 else 0)):
         yield (*steps[:place], *steps[place + 1 :])
 
