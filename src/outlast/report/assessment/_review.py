@@ -17,7 +17,7 @@ _STYLES: Final = {"error": "bold red", "warning": "yellow", "note": "dim"}
 
 
 def merged(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
-    """Return each distinct remark with all its places."""
+    """Merge identical review items, and map each one to a list of its locations."""
     places: dict[ReviewItem, list[str]] = {}
     for one in review:
         places.setdefault(replace(one, file="", line=None), []).append(
@@ -27,13 +27,17 @@ def merged(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
 
 
 def counted(review: Sequence[ReviewItem], *severities: str) -> str:
-    """Return "1 error and 2 warnings", or ""."""
+    """Return a count such as "1 error and 2 warnings", or "" if there is nothing to count."""
     numbers = Counter[str](one.severity for one in merged(review))
     return listed([count(numbers[name], name) for name in severities or _STYLES if numbers[name]])
 
 
 def add_review(out: Lines, review: Sequence[ReviewItem], *, brief: bool = False) -> None:
-    """Add the remarks. brief: leave out the notes, and the details of warnings."""
+    """Add the review's items to a terminal report.
+
+    Args:
+        brief: Whether to omit the notes, and the details of warnings.
+    """
     shown = {one: places for one, places in merged(review).items() if not brief or one.severity != "note"}
     if shown:
         out.heading("Read from your files, without a lab")

@@ -32,7 +32,7 @@ def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
 
 
 def other_problem(failure: TestedFailure) -> str:
-    """Return a failure's worst finding that its figures do not show, or ""."""
+    """Return a label for a failure's worst finding other than data loss and slow recovery, or ""."""
     words = {FindingKind.NO_REJOIN: "no rejoin", FindingKind.NEEDLESS_FAILOVER: "demotion"}
     kinds = (
         one for one in failure.fails_with if one not in (FindingKind.LOST_WRITES, FindingKind.SLOW_RECOVERY)
@@ -41,11 +41,14 @@ def other_problem(failure: TestedFailure) -> str:
 
 
 def only_with_fix(assessment: Assessment) -> list[TestedFailure]:
-    """Return the failures that did not run without the change."""
+    """Return the failures that were tested only with the recommended change."""
     before = {one.name for one in assessment.tested}
     return [one for one in assessment.tested_with_fix if one.name not in before]
 
 
 def apply_command(assessment: Assessment) -> str:
-    """Return the command that applies the patch, or "". A hunk beside a password has no context."""
+    """Return the command that applies the patch, or "" if there is no patch.
+
+    It needs ``--unidiff-zero``, because a hunk next to a password has no context lines.
+    """
     return f"git apply --unidiff-zero {shlex.quote(assessment.patch_file)}" if assessment.patch_file else ""

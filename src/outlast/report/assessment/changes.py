@@ -25,7 +25,7 @@ def diff_lines(diff: str) -> list[tuple[DiffLineKind, str]]:
 
 
 def same_edits(changes: Sequence[ConfigChange]) -> list[list[ConfigChange]]:
-    """Return the diffs in groups that add and remove the same lines, as those of each node's file do."""
+    """Group the changes whose diffs add and remove the same lines, such as the same edit to every node's file."""
     groups: dict[tuple[str, ...], list[ConfigChange]] = {}
     for change in changes:
         if change.diff:
@@ -35,10 +35,10 @@ def same_edits(changes: Sequence[ConfigChange]) -> list[list[ConfigChange]]:
 
 
 def steps_of(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
-    """Return each distinct step as its prose and its command, either of which may be empty.
+    """Return each distinct step as a (prose, command) pair. Either part may be empty.
 
-    A step that ends with a full stop is prose. Any other is a command, which a sentence and a colon may introduce.
-    A leading mark in parentheses belongs to the prose.
+    A step that ends with a full stop is prose. Any other step is a command, optionally introduced by a phrase
+    that ends with a colon. A leading label in parentheses is part of the prose.
     """
     steps = []
     for step in dict.fromkeys(step for change in changes for step in change.steps):

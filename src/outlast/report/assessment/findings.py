@@ -25,10 +25,11 @@ class FindingEntry:
 
     Attributes:
         status: Whether it is confirmed, and by how many runs.
-        marks: "accepted" and "by design", where they apply.
-        same_fix_as: The number of an earlier finding that has the same fix, and shows its cost and diff.
-        is_recommended: Whether the recommendation includes its fix.
-        is_recommendation: Whether the recommendation is exactly its fix, and so shows the diff.
+        marks: The labels that apply: "accepted" or "remaining risk", and "by design".
+        same_fix_as: The number of an earlier finding with the same fix, under which the cost and the diff are
+            shown.
+        is_recommended: Whether the recommended change includes its fix.
+        is_recommendation: Whether the recommended change is exactly its fix, so that the diff is shown there.
     """
 
     number: int

@@ -75,7 +75,7 @@ def _finding_case(entry: FindingEntry) -> Element:
 
 
 def _failure_cases(assessment: Assessment) -> Iterator[Element]:
-    """Yield a case for each tested failure that no finding stands for."""
+    """Yield a test case for each tested failure that no confirmed finding covers."""
     for row in recovery_rows(assessment):
         if row.findings:
             continue

@@ -11,10 +11,10 @@ from outlast.report.assessment.timeline import draw_timeline
 
 
 def html(assessment: Assessment) -> str:
-    """Return the page of an assessment."""
+    """Render an assessment as HTML."""
     from outlast.report.html.page import (
         render,
-    )  # here: it imports Jinja and Arrow, which the other forms do without
+    )  # imported late, because the other formats do not need Jinja and Arrow
 
     outages_s = [failure.outage_s or 0 for failure in assessment.tested]
     return render(

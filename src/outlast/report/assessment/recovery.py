@@ -39,7 +39,11 @@ class RecoveryRow:
 
 
 def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[RecoveryRow]:
-    """Return a row for each tested failure, in the order of the assessment. ``windows`` adds a loss's time span."""
+    """Return a row for each tested failure, in the order of the assessment.
+
+    Args:
+        windows: Whether to show the time span of the lost writes next to their count.
+    """
     findings = by_severity(assessment.findings)
     letters = footnotes(assessment)
     rows = []
@@ -71,7 +75,7 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
 
 
 def footnotes(assessment: Assessment) -> dict[str, str]:
-    """Return the letter of each distinct note on a downtime."""
+    """Assign a footnote letter to each distinct note about downtime."""
     notes = dict.fromkeys(failure.note for failure in assessment.tested if failure.note)
     return {note: chr(ord("a") + place % 26) * (1 + place // 26) for place, note in enumerate(notes)}
 

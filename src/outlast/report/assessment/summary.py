@@ -1,4 +1,4 @@
-"""What a report states about an assessment as a whole: the answer, what limits it, and what was simulated."""
+"""The overall statements of an assessment's report: the result, its limitations, and what was simulated."""
 
 from __future__ import annotations
 

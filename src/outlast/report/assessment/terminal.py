@@ -58,12 +58,10 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
 
 
 def print_assessment_summary(console: Console, assessment: Assessment, reference: str) -> None:
-    """Print the result, the table, the recommended change, and a line for each remark and confirmed finding.
+    """Print the result, the table, the recommended change, the review, and a line for each confirmed finding.
 
     Args:
-        console: Where to print.
-        assessment: The assessment.
-        reference: What ``outlast report`` needs to find it.
+        reference: The argument with which ``outlast report`` finds the assessment.
     """
     out, entries = _overview(console, assessment, verbose=False, brief=True), finding_entries(assessment)
     confirmed = [entry for entry in entries if entry.finding.status == "confirmed"]
@@ -237,7 +235,7 @@ def _changes(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None
 
 
 def _several(items: Sequence[str], verbose: bool) -> str:
-    """Return a list as one text. Unless verbose, what does not fit into about two lines is only counted."""
+    """Join a list into one text. Unless ``verbose`` is set, items beyond about two lines are only counted."""
     lengths = accumulate(len(item) + 2 for item in items)
     shown = len(items) if verbose else max(1, sum(length <= _LIST_CHARS_MAX for length in lengths))
     more = [f"and {len(items) - shown} more"] if len(items) > shown else []
@@ -251,7 +249,8 @@ def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
         out.prose(warning, lead=("   - ", "yellow"))
     if assessment.not_tested:
         out.heading("Not tested")
-    # Without a finding, the reasons explain the verdict. After a failure, long ones would bury the fix.
+    # Without a finding, the reasons explain the verdict. After a failure, long reasons would distract from
+    # the fix.
     is_brief = assessment.verdict == "fail" and not verbose
     unexplained: list[str] = []
     for reason, items in untested_by_reason(assessment).items():

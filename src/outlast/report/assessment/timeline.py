@@ -9,7 +9,7 @@ from typing import Final
 from outlast.history.assessment import TimelineEvent
 
 _MARKER_PERCENT: Final = 8
-"""The width that a marker takes of a lane on a phone. Closer markers are stacked."""
+"""The width of a marker on a phone, in percent of its lane. Markers that are closer than this are stacked."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +23,13 @@ class TimelineMarker:
 
 @dataclass(frozen=True, slots=True)
 class DrawnTimeline:
-    """The events in order, the markers of each node, and the axis as positions in percent with their seconds."""
+    """The layout of a timeline.
+
+    Attributes:
+        events: The events in time order.
+        lanes: The markers of each node.
+        ticks: The ticks of the time axis, as (position in percent, seconds) pairs.
+    """
 
     events: list[TimelineEvent]
     lanes: dict[str, list[TimelineMarker]]

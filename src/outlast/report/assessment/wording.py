@@ -1,4 +1,4 @@
-"""Rounded figures and small pieces of English that every form of the report shares."""
+"""Formatting helpers for numbers, times and sentences, shared by all formats of an assessment's report."""
 
 from __future__ import annotations
 
