@@ -1,4 +1,4 @@
-"""Paths of curves, drawn once over the whole of a frame and stretched by the page to whatever it shows of it."""
+"""Axes and SVG paths for charts. A path is drawn once for its entire frame, and the page stretches it to zoom."""
 
 from __future__ import annotations
 
@@ -16,30 +16,30 @@ Y_UNITS: Final = 1_000
 
 @dataclass(frozen=True, slots=True)
 class TimeFrame:
-    """The time that a chart shows, in seconds since the load began."""
+    """The period that a chart shows, in seconds from the start of the workload."""
 
     start_s: float
     end_s: float
 
     @property
     def seconds(self) -> float:
-        """Its length."""
+        """The length of the period."""
         return self.end_s - self.start_s
 
     def percent(self, at_s: float) -> float:
-        """Return a moment's place as percent of the frame's width, kept inside it."""
+        """Return a time's position in percent of the frame's width, clamped to the frame."""
         return round(min(100.0, max(0.0, (at_s - self.start_s) / self.seconds * 100)), 4)
 
     def width(self, start_s: float, end_s: float) -> float:
-        """Return the width of a time as percent of the frame's."""
+        """Return the width of a period in percent of the frame's width."""
         return round(self.percent(end_s) - self.percent(start_s), 4)
 
     def shows(self, start_s: float, end_s: float) -> bool:
-        """Whether any of a time falls into the frame."""
+        """Return whether a period overlaps the frame."""
         return end_s >= self.start_s and start_s <= self.end_s
 
     def units(self, at_s: F64) -> F64:
-        """Return moments in a path's horizontal units."""
+        """Convert times to a path's horizontal units."""
         return (at_s - self.start_s) / self.seconds * X_UNITS
 
 
@@ -74,7 +74,7 @@ def _edges(frame: TimeFrame, start_s: float, width_s: float, buckets: int) -> F6
 
 
 def step_area(frame: TimeFrame, scale: Scale, start_s: float, width_s: float, top: F64, bottom: F64) -> str:
-    """Return a closed path between two step curves over buckets; "" where both are the same throughout."""
+    """Return a path that encloses the area between two step curves, or "" if the curves are identical."""
     apart = np.flatnonzero(top != bottom)
     if not len(apart):
         return ""
@@ -115,7 +115,7 @@ def line(frame: TimeFrame, scale: Scale, at_s: F64, values: F64, gap_s: float) -
 
 
 def nice_ticks(low: float, high: float, most: int) -> list[float]:
-    """Return at most most + 1 round values that cut [low, high]."""
+    """Return at most ``most + 1`` evenly spaced round values from ``low`` to ``high``."""
     span = high - low
     if span <= 0:
         return [low]
@@ -127,7 +127,7 @@ def nice_ticks(low: float, high: float, most: int) -> list[float]:
 
 
 def time_ticks(low: float, high: float, most: int) -> list[float]:
-    """Return round moments in seconds: of tens below two minutes, of sixties above."""
+    """Return the ticks of a time axis in seconds. Spans over two minutes use steps of half a minute or more."""
     span = high - low
     if span <= 120:
         return nice_ticks(low, high, most)
@@ -138,7 +138,7 @@ def time_ticks(low: float, high: float, most: int) -> list[float]:
 
 
 def seconds_words(seconds: float) -> str:
-    """Return a moment as an axis says it: ``12.5 s``, ``12:30``."""
+    """Format a time as an axis label, such as ``12.5 s`` or ``12:30``."""
     if abs(seconds) < 120:
         return f"{seconds:g} s"
     minutes, rest = divmod(round(seconds), 60)
@@ -146,7 +146,7 @@ def seconds_words(seconds: float) -> str:
 
 
 def bytes_words(value: float) -> str:
-    """Return an amount of bytes as a person says it: ``1.5 MB``."""
+    """Format a number of bytes for display, such as ``1.5 MB``."""
     for unit, size in (("GB", 1e9), ("MB", 1e6), ("kB", 1e3)):
         if value >= size:
             return f"{value / size:.3g} {unit}"

@@ -1,4 +1,4 @@
-"""A campaign as a page: each cell's rate of failure and its outages on common scales, and its failures by kind."""
+"""The HTML page of a campaign: each cell's failure rate and downtime on shared scales, and the kinds of failure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.report.statistics import wilson
 
 @dataclass(frozen=True, slots=True)
 class Strip:
-    """A range on a scale, and a mark in it: percent of the width."""
+    """A range on a scale, with a mark inside it. All three positions are in percent of the scale's width."""
 
     low: float
     mark: float
@@ -21,9 +21,13 @@ class Strip:
 
 @dataclass(frozen=True, slots=True)
 class CampaignRow:
-    """A cell's line. words: as the terminal has them, by column. rate, outage: None where nothing was counted.
+    """One cell's row on the page.
 
-    ecdf: of the outages, an SVG path in a box of 100 by 100.
+    Attributes:
+        words: The text of each column, as in the terminal's table.
+        rate: The failure rate with its confidence interval, or None if no run passed or failed.
+        outage: The minimum, median and maximum downtime, or None if none was measured.
+        ecdf: The distribution function of the downtime, as an SVG path in a box of 100 by 100.
     """
 
     cell: CampaignCell
@@ -34,7 +38,7 @@ class CampaignRow:
 
 
 def campaign_page(campaign: CampaignReport, *, live: bool = False) -> str:
-    """Return a campaign's page. live: it still runs, and the page reloads itself."""
+    """Render a campaign's page. If ``live`` is set, the campaign is still running and the page reloads itself."""
     longest_s = (
         max((cell.outage_s.max for cell in campaign.cells if cell.outage_s is not None), default=0) or 1.0
     )

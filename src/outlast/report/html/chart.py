@@ -1,7 +1,8 @@
-"""The event chart: one time axis, and on it what clients saw, what nodes were, and what was done to them.
+"""The chart of a run: what the clients saw, the nodes' roles, and the faults, on one time axis.
 
-Everything is placed in percent of the frame, so that the page can zoom by widening one element. What must be told
-without colour has a place of its own (acknowledged above the line, refused and unknown below it), a texture or words.
+All positions are in percent of the frame, so that the page can zoom by widening a single element. The chart
+is readable without colour, because it also distinguishes things by texture, by label or by position. For
+example, acknowledged operations are above the axis, and failed and unknown ones are below it.
 """
 
 from __future__ import annotations
@@ -40,10 +41,10 @@ from outlast.report.nodes import lags
 
 BUCKETS_MAX: Final = 480
 FINE_TIMES: Final = 10
-"""How much finer the curves become when one zooms in."""
+"""How many times more buckets the curves may have when the user zooms in."""
 
 FINE_SERIES_OPS: Final = 4.0
-"""Ops a fine bucket must hold on average to be worth drawing."""
+"""The fine curves are drawn only if their buckets hold at least this many operations on average."""
 
 LAG_GAP_S: Final = 2.6
 
@@ -58,7 +59,11 @@ _KEY: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Curve:
-    """A path over the whole frame. fine: the same, finer, for when the page is zoomed; "" without one."""
+    """A curve, as an SVG path over the entire frame.
+
+    Attributes:
+        fine: The same curve at a higher resolution, for when the page is zoomed in, or "" if there is none.
+    """
 
     kind: str
     label: str
@@ -68,7 +73,7 @@ class Curve:
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """A value on an axis. place: percent from the left, or from the top."""
+    """A tick on an axis. ``place`` is its position in percent from the left or from the top."""
 
     place: float
     text: str
@@ -76,7 +81,12 @@ class Tick:
 
 @dataclass(frozen=True, slots=True)
 class ChartPanel:
-    """Curves on one vertical axis. says: what it shows, for those who cannot see it."""
+    """Curves that share a vertical axis.
+
+    Attributes:
+        says: A text description of the panel for screen readers.
+        zero: The position of the zero line in percent from the top, or None if it is not drawn.
+    """
 
     name: str
     title: str
@@ -89,7 +99,14 @@ class ChartPanel:
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """A whole chart. ident: unique on its page. window: what the page shows first, as (start_s, end_s)."""
+    """A complete chart.
+
+    Attributes:
+        ident: An identifier that is unique on its page.
+        bands: The shaded periods in which faults were active.
+        marks: The promotions.
+        idle: The period after the workload ended, or None.
+    """
 
     ident: str
     frame: TimeFrame
@@ -103,7 +120,7 @@ class Chart:
 
     @property
     def key(self) -> list[tuple[str, str]]:
-        """The kind and the meaning of each mark in this chart that does not explain itself."""
+        """The legend: the kind and the meaning of each mark in this chart that needs an explanation."""
         bars = (*self.bands, *self.marks, *(bar for lane in self.lanes for bar in lane.bars))
         kinds = {"silent" if bar.kind == "unseen" else bar.kind for bar in bars}
         marks = [(kind, meaning) for kind, meaning in _KEY.items() if kind in kinds]
@@ -117,7 +134,7 @@ def run_chart(data: ChartData) -> Chart:
 
 
 def part_chart(data: ChartData, ident: str, start_s: float, end_s: float, *, curves: bool) -> Chart:
-    """Return the chart of a part of the run: the nodes' lanes and, when curves are wanted, its operations."""
+    """Return the chart of a period of the run. It has the lanes and, if ``curves`` is set, the throughput."""
     margin_s = max(0.2, (end_s - start_s) * 0.12)
     frame = TimeFrame(max(0.0, start_s - margin_s), min(data.end_s, end_s + margin_s))
     return _chart(data, ident, frame, whole=False, curves=curves)
@@ -152,7 +169,11 @@ def _chart(data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves
 
 
 def throughput_panel(frame: TimeFrame, coarse: Series, fine: Series | None) -> ChartPanel:
-    """Return operations per second: acknowledged upwards (those that are lost in the end on top), others downwards."""
+    """Return the panel of operations per second.
+
+    Acknowledged operations are drawn upwards, with those that were later lost on top. Failed and unknown
+    operations are drawn downwards.
+    """
     up = float((coarse.kept + coarse.lost).max(initial=0))
     down = float((coarse.refused + coarse.unknown).max(initial=0))
     top = max(up * 1.08, 1.0)
@@ -234,7 +255,7 @@ def _latency_words(value_ms: float) -> str:
 
 
 def lag_panel(frame: TimeFrame, history: History) -> ChartPanel | None:
-    """Return how far each standby's replay was behind the primary, in bytes; None when nothing is known of it."""
+    """Return the panel of each standby's replay lag in bytes, or None if no lag was observed."""
     by_node = lags(history)
     if not by_node:
         return None

@@ -1,4 +1,4 @@
-"""Several runs beside each other: who was how long out and lost what, with which settings, and how far runs spread."""
+"""The HTML page that compares runs: their downtime, data loss and settings, and the spread of their figures."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from outlast.report.run_report import Number, RunReport, run_report
 from outlast.report.summary import summarize
 
 StoredRun = tuple[tuple[History, RunDocument], Path]
-"""A run as it was loaded, and its folder."""
+"""A loaded run, and the directory that it is stored in."""
 
 MINIS_MAX: Final = 40
 MINI_BUCKETS: Final = 200
@@ -45,7 +45,7 @@ _NOT_COMPARED: Final = ("cluster.name", "drill.name", "drill.title", "drill.desc
 
 @dataclass(frozen=True, slots=True)
 class ComparedRun:
-    """What is kept of a run once its history is let go. panel, bands: its small picture on the common time axis."""
+    """The data of one run that the comparison needs. ``times`` and ``data`` are for its small chart."""
 
     run: RunReport
     document: RunDocument
@@ -56,7 +56,7 @@ class ComparedRun:
 
 @dataclass(frozen=True, slots=True)
 class SmallChart:
-    """A run's throughput with its faults, small. number: its place in the table, from 1."""
+    """A small chart of a run's throughput and faults. ``number`` is the run's row in the table, starting at 1."""
 
     number: int
     run: RunReport
@@ -66,7 +66,7 @@ class SmallChart:
 
 @dataclass(frozen=True, slots=True)
 class Dot:
-    """A run's value in a spread. place: percent from the left."""
+    """One run's value in a dot plot. ``place`` is its position in percent from the left."""
 
     number: int
     place: float
@@ -76,7 +76,13 @@ class Dot:
 
 @dataclass(frozen=True, slots=True)
 class SpreadRow:
-    """The runs of one kind. low, middle, high: percent; words: lowest, median and highest."""
+    """One row of a dot plot, with the runs of one kind.
+
+    Attributes:
+        low: The position of the minimum, in percent. ``middle`` and ``high`` are those of the median and the
+            maximum.
+        words: The same three values as text.
+    """
 
     kind: str
     dots: tuple[Dot, ...]
@@ -88,7 +94,11 @@ class SpreadRow:
 
 @dataclass(frozen=True, slots=True)
 class Spread:
-    """One figure over all runs, by kind, on one scale. ticks: (percent, text)."""
+    """A dot plot of one figure over all runs, with a row for each kind of run.
+
+    Attributes:
+        ticks: The ticks of the shared scale, as (position in percent, label) pairs.
+    """
 
     name: str
     title: str
@@ -166,7 +176,7 @@ def _differing(kept: list[ComparedRun]) -> list[str]:
 
 
 def _parts(kept: ComparedRun) -> dict[str, str]:
-    """Return what a run is, by part."""
+    """Return the labels that describe a run: its drill and system, profile, sync mode and versions."""
     run = kept.run
     return {
         "drill": f"{run.drill} on {run.system}",
@@ -177,7 +187,7 @@ def _parts(kept: ComparedRun) -> dict[str, str]:
 
 
 def _kinds(kept: list[ComparedRun]) -> tuple[str, list[str]]:
-    """Return what all runs have in common, and what each is apart from that, in words."""
+    """Return a description of what all runs have in common, and a label for each run that distinguishes it."""
     parts = [_parts(side) for side in kept]
     names = list(dict.fromkeys(name for split in parts for name in split))
     common = [name for name in names if len({split.get(name) for split in parts}) == 1]

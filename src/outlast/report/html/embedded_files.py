@@ -1,4 +1,4 @@
-"""The data behind the page, embedded in it: the run document, its ops, its observations."""
+"""The raw data that a page embeds as downloadable files: the run's document, operations and observations."""
 
 from __future__ import annotations
 
@@ -21,7 +21,11 @@ from outlast.history.op import I64, NONE, Outcome
 from outlast.report.html.series import OpTimes
 
 OPS_MAX: Final = 120_000
-"""Ops that a page holds at most, so that a million of them can still be mailed; the store has all."""
+"""The maximum number of operations that a page embeds.
+
+It keeps the page of a run with a million operations small enough to send by email. The run's directory has
+all of them.
+"""
 
 NEAR_S: Final = 1.0
 PAYLOAD_CHARS_MAX: Final = 2_000
@@ -30,7 +34,12 @@ _OUTCOMES: Final = ("ok", "fail", "info", "local")
 
 @dataclass(frozen=True, slots=True)
 class EmbeddedFile:
-    """A file inside the page. data: gzip, then base64."""
+    """A file that is embedded in the page.
+
+    Attributes:
+        data: Its contents, compressed with gzip and then encoded as base64.
+        bytes: Its uncompressed size.
+    """
 
     ident: str
     file_name: str
@@ -46,9 +55,14 @@ def embed(ident: str, file_name: str, about: str, content: bytes) -> EmbeddedFil
 
 
 def ops_file(history: History, times: OpTimes, moments_s: list[float]) -> EmbeddedFile:
-    """Return ops as CSV: all, or when they are too many, those that matter and evenly spaced others.
+    """Return the operations as a CSV file. O(n).
 
-    moments_s: around which every op is kept. O(n).
+    If there are more than ``OPS_MAX``, they are chosen in this order: lost ones and those with an unknown
+    outcome, those near ``moments_s``, failed ones, and the rest. The first group that does not fit is sampled
+    evenly.
+
+    Args:
+        moments_s: The times of notable events. Only the first 50 are used.
     """
     chosen = _chosen(times, moments_s)
     ops = history.ops

@@ -26,16 +26,16 @@ FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """A tile.
+    """A tile that shows one figure.
 
     Attributes:
         name: Its key in the run's JSON.
-        value: As in the JSON; None if it was not measured.
-        text: The value, written for people.
-        about: What explains the value.
+        value: Its value in the JSON, or None if it was not measured.
+        text: The value, formatted for display.
+        about: An explanation of the value.
         limit: For example ``at most 30 s``, or "".
-        share: How much of the limit the value uses, from 0 to 1, or None.
-        verdict: That of its check, or "".
+        share: The fraction of the limit that the value uses, from 0 to 1, or None.
+        verdict: The verdict of its check, or "".
         leading: Whether it belongs at the top of the page.
     """
 
@@ -134,7 +134,7 @@ def _secondary(run: RunReport) -> Iterator[Figure]:
 
 @dataclass(frozen=True, slots=True)
 class OutagePart:
-    """A part of an outage. width: percent of the widest bar."""
+    """One phase of an outage. ``width`` is in percent of the widest bar."""
 
     name: str
     seconds: float
@@ -144,13 +144,17 @@ class OutagePart:
 
     @property
     def label(self) -> str:
-        """Its name for people."""
+        """The phase's display name."""
         return self.title or OUTAGE_PHASES[f"{self.name}_s"]
 
 
 @dataclass(frozen=True, slots=True)
 class OutageSplit:
-    """An outage taken apart. The bars of measurement, model and limit share one scale, in percent."""
+    """An outage divided into phases.
+
+    The bars of the measured, predicted and allowed downtime share one scale. Their widths and positions are
+    in percent.
+    """
 
     workload: str
     start_s: float
@@ -190,7 +194,7 @@ def _parts(gap: Gap, widest_s: float) -> tuple[OutagePart, ...]:
 
 
 def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> list[OutageSplit]:
-    """Return each workload's outage beside the manager's model."""
+    """Return each workload's outage, together with the downtime that the manager's outage model predicts."""
     model_s = None if run.fast_forward else run.model.outage_s
     check = run.check("outage")
     limit = None if check is None else check.limit

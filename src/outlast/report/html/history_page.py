@@ -1,4 +1,4 @@
-"""What was found in someone else's history, as a page."""
+"""The HTML page for the results of checking a history that another tool recorded."""
 
 from __future__ import annotations
 
@@ -18,7 +18,11 @@ _HEADLINES = {
 
 
 def history_page(name: str, checked: Checked) -> str:
-    """Return the page of a judged history. name: of its file. About 3 s for a million ops."""
+    """Render the page of a checked history. This takes about 3 s for a million operations.
+
+    Args:
+        name: The name of the history's file.
+    """
     history = checked.history
     return render(
         "history.html.j2",

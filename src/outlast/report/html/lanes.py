@@ -1,4 +1,4 @@
-"""The lanes of a chart: what each node was, what was done to it, which of its acks are lost, and who led."""
+"""The lanes of a chart: each node's role, faults and lost writes, and which node was the leader."""
 
 from __future__ import annotations
 
@@ -23,7 +23,12 @@ IDLE_SHARE_MIN: Final = 0.005
 
 @dataclass(frozen=True, slots=True)
 class Bar:
-    """A stretch of time with words. left, width: percent. row: which line of its lane, 0 the main one."""
+    """A labelled period in a lane.
+
+    Attributes:
+        left: Its start, in percent of the frame's width. ``width`` has the same unit.
+        row: Its row within the lane. Row 0 is the main one.
+    """
 
     left: float
     width: float
@@ -35,7 +40,7 @@ class Bar:
 
 @dataclass(frozen=True, slots=True)
 class Lane:
-    """A named row of bars. rows: how many lines it has."""
+    """A named lane of bars. ``rows`` is the number of rows that they occupy."""
 
     name: str
     bars: tuple[Bar, ...]
@@ -45,8 +50,13 @@ class Lane:
 
 @dataclass(frozen=True, slots=True)
 class ChartData:
-    """What every chart of a run is drawn from. end_s: until when anything is known. writers: by workload, those that
-    acknowledged beside another."""
+    """The data from which all charts of a run are drawn.
+
+    Attributes:
+        end_s: The time of the last recorded event.
+        writers: The split-brain periods of all workloads, in which a replaced primary still acknowledged
+            writes.
+    """
 
     history: History
     times: OpTimes
@@ -57,7 +67,7 @@ class ChartData:
 
 
 def run_end_s(history: History, times: OpTimes) -> float:
-    """Return the moment of the last thing that is known of a run, seconds since its load began."""
+    """Return the time of a run's last recorded event, in seconds from the start of the workload."""
     ends = [seconds_in(history, history.end_ns)] if history.end_ns else []
     ends += [seconds_in(history, fault.healed_ns) for fault in history.faults if fault.healed_ns is not None]
     ends += [seconds_in(history, look.at_ns) for look in history.observations[-1:]]
@@ -66,7 +76,7 @@ def run_end_s(history: History, times: OpTimes) -> float:
 
 
 def node_lanes(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
-    """Return a lane a node: its role and timeline, what was done to it, and its acknowledgements that are lost."""
+    """Return a lane for each node, with its role and timeline, its faults, and its lost and split-brain writes."""
     return tuple(_node_lane(data, frame, node) for node in node_names(data.history))
 
 
@@ -158,7 +168,7 @@ def _fault_times(data: ChartData, fault: FaultRecord) -> tuple[float, float]:
 
 
 def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
-    """Return the lane of all faults; none when there was no fault."""
+    """Return the lane that shows all faults, or () if no fault is in the frame."""
     bars = []
     for number, fault in enumerate(data.history.faults, 1):
         start_s, end_s = _fault_times(data, fault)
@@ -170,7 +180,7 @@ def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
 
 
 def _packed(bars: list[Bar], first_row: int) -> list[Bar]:
-    """Return the bars in rows, so that none lies on another."""
+    """Assign the bars to rows so that none overlap."""
     ends: list[float] = []
     placed = []
     for bar in sorted(bars, key=lambda bar: bar.left):
@@ -206,7 +216,7 @@ def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
 
 
 def after_workload(data: ChartData, frame: TimeFrame) -> Bar | None:
-    """Return the time after the workload's end, in which no operations are sent; None if the frame has next to none."""
+    """Return the idle period after the workload ended, or None if it is a negligible part of the frame."""
     if not data.history.end_ns:
         return None
     end_s = seconds_in(data.history, data.history.end_ns)
@@ -217,7 +227,7 @@ def after_workload(data: ChartData, frame: TimeFrame) -> Bar | None:
 
 
 def lock_lanes(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
-    """Return who held the leader's lock, and which member led the consensus store, as far as it was seen."""
+    """Return the lanes for the holder of the leader lock and for the DCS leader, if they were observed."""
     lanes = []
     lock_name = "Leader lock" if data.roles == DATABASE_ROLES else "Leader"
     named = {lock_name: lock_stretches(data.history, data.end_s)}

@@ -1,4 +1,4 @@
-"""Which acknowledged writes are gone, in groups that a person can take in: by whom, on which timeline, why, where."""
+"""Groups a run's lost writes by the node that acknowledged them, their timeline, and the cause of the loss."""
 
 from __future__ import annotations
 
@@ -15,10 +15,18 @@ from outlast.units import format_lsn
 
 @dataclass(frozen=True, slots=True)
 class LossGroup:
-    """Lost writes that share a story. node: who acknowledged them, "" unknown. ops: their numbers, in order of ack.
+    """Lost writes of one workload that have the same node, timeline and cause.
 
-    first_s, last_s: when the first and last were acknowledged. branched_at: the LSN at which the survivors left that
-    timeline, "" when unknown. why, where: clauses. local: whether the server had warned that they were local only.
+    Attributes:
+        node: The node that acknowledged them, or "" if that is unknown.
+        ops: Their indexes in the history, in the order in which they were acknowledged.
+        first_s: When the first was acknowledged.
+        last_s: When the last was acknowledged.
+        branched_at: The LSN at which the surviving timeline branched off from theirs, or "" if that is
+            unknown.
+        why: A clause that explains the cause.
+        where: A clause that states which nodes, if any, still have the data of the first write.
+        local: Whether the server warned that they were committed only locally.
     """
 
     workload: str
@@ -35,11 +43,11 @@ class LossGroup:
     where: str
     local: bool
     of_acked: int
-    """How many writes that node acknowledged on that timeline from the first of these on."""
+    """How many operations that node acknowledged on that timeline, from the first lost write onwards."""
 
     @property
     def on_timeline(self) -> str:
-        """`` on timeline 2``; "" where clients know none."""
+        """A phrase such as `` on timeline 2``, or "" if the clients did not record a timeline."""
         return f" on timeline {self.timeline}" if self.timeline > 0 else ""
 
 
@@ -89,5 +97,5 @@ def _groups(history: History, workload: str, lost: I64, cause: LostCause, *, loc
 
 
 def loss_rows(history: History, group: LossGroup, most: int) -> list[dict[str, JSON]]:
-    """Return the first most of a group's writes: value, client, LSN and moment of each."""
+    """Return table rows for the first ``most`` writes of a group, each with its value, client, LSN and time."""
     return [{"op": index, **details_of(history, index)} for index in group.ops[:most]]

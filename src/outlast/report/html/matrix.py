@@ -1,4 +1,4 @@
-"""A matrix as a page: for each drill, systems by profiles, every cell's outage beside its manager's own model."""
+"""The HTML page of a matrix: a table of systems by profiles for each drill, with measured and predicted downtime."""
 
 from __future__ import annotations
 
@@ -15,9 +15,14 @@ from outlast.report.run_report import Number
 
 @dataclass(frozen=True, slots=True)
 class MatrixCell:
-    """One drill on one system with one profile. low, middle, high, model: percent of the widest; None without one.
+    """The results of one drill on one system with one profile.
 
-    outage: in words; reason: why it was skipped or failed, "" otherwise.
+    Attributes:
+        reason: Why the cell was skipped or ended with an error, or "".
+        outage: The median downtime and its uncertainty, as text.
+        low: The minimum downtime, in percent of the widest bar, or None if there is no value. ``middle``,
+            ``high`` and ``model`` are the median, maximum and predicted downtime in the same form.
+        over: Whether the longest downtime exceeded the prediction.
     """
 
     profile: str
@@ -55,7 +60,11 @@ class MatrixBlock:
 
 
 def matrix_page(matrix: MatrixReport, runs: Sequence[StoredRun]) -> str:
-    """Return a matrix's page. runs: those of its runs whose stores are still there; they are compared below."""
+    """Render a matrix's page.
+
+    Args:
+        runs: The matrix's runs that are still stored. The page compares them below the tables.
+    """
     cells = matrix.cells
     outages = [cell.figures.outage_s.max for cell in cells if cell.figures.outage_s is not None]
     widest = max([*outages, *(_model_s(cell) or 0 for cell in cells), 1e-9])

@@ -1,4 +1,4 @@
-"""A run told in order: one sentence a moment, from what was recorded, for a reader who was not there."""
+"""Describes a run as a chronological list of events, with one sentence for each."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ from outlast.report.operator_actions import action_reports
 MOMENTS_MAX: Final = 80
 SAID_MAX: Final = 12
 _ORDER: Final = {"fault": 0, "loss": 2}
-"""Of moments within a hundredth of a second: a fault before what comes of it."""
+"""The order of events in the same hundredth of a second. A fault is listed before its consequences."""
 
 
 @dataclass(frozen=True, slots=True)
 class NarrativeEvent:
-    """kind: ``fault``, ``heal``, ``loss``, ``role``, ``outage``, ``plain``."""
+    """One event. ``kind`` is ``fault``, ``heal``, ``loss``, ``role``, ``outage`` or ``plain``."""
 
     at_s: float
     kind: str
@@ -36,14 +36,14 @@ class NarrativeEvent:
 
 @dataclass(frozen=True, slots=True)
 class RoleNames:
-    """What a kind of system calls its roles, and the counter that a promotion raises."""
+    """A kind of system's terms for its roles, and for the counter that a promotion increments."""
 
     primary: str
     standby: str
     timeline: str
 
     def of(self, role: str) -> str:
-        """Return the name of a role as probes record it."""
+        """Translate a role as the probes record it into this system's term."""
         return {"primary": self.primary, "standby": self.standby}.get(role, role)
 
 
@@ -52,7 +52,7 @@ CONSENSUS_ROLES: Final = RoleNames("leader", "follower", "term")
 
 
 def gaps(history: History) -> dict[str, Gap]:
-    """Return the outage of each write workload that the final read covers and that had an ack."""
+    """Return the longest outage of each workload that the final read covers and that has an acknowledged write."""
     names = [name for name in history.ops.f_names if final_values(history, name) is not None]
     return {name: longest_gap(history, name) for name in names if acks_of(history, name).any()}
 
@@ -65,7 +65,7 @@ def story(
     load_end: LoadEnd | None = None,
     names: RoleNames = DATABASE_ROLES,
 ) -> tuple[NarrativeEvent, ...]:
-    """Return the run's moments in order of time; of very many roles' changes only the first are told."""
+    """Return the run's events in time order. Role changes are truncated to keep the list near ``MOMENTS_MAX``."""
     told = [
         *_load(history, load_end),
         *(moment for fault in history.faults for moment in _fault(history, fault)),
@@ -93,7 +93,7 @@ def story(
 
 
 def fault_words(fault: FaultRecord) -> str:
-    """Return ``net_partition on pg-node-1 (kind=isolate)``."""
+    """Describe a fault, for example as ``net_partition on pg-node-1 (kind=isolate)``."""
     params = ", ".join(
         f"{name}={value}" for name, value in fault.params.items() if value not in (None, "", "none")
     )
@@ -215,8 +215,11 @@ def _change(node: str, before: Stretch, now: Stretch, led: int, names: RoleNames
 
 
 def _followers(history: History, end_s: float, names: RoleNames) -> Iterator[NarrativeEvent]:
-    """Tell once for each timeline which standbys came over to it. One that lost its connection shows the timeline of
-    its last restart point until it has a new one: a step back that is none."""
+    """Yield one event for each timeline, which names the standbys that switched to it.
+
+    A standby that has lost its connection reports the timeline of its last restart point until it reconnects.
+    It has not really gone back, so only a timeline newer than any it has reported counts as a switch.
+    """
     came: dict[int, list[tuple[float, str]]] = {}
     for node in node_names(history):
         newest, was = 0, ""

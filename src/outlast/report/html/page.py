@@ -1,4 +1,4 @@
-"""Puts a run's page together: what is asked first stands first, and everything below it is the proof."""
+"""Assembles the HTML page of a run. The results come first, and the evidence for them follows."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class EvidenceItem:
 
 @dataclass(frozen=True, slots=True)
 class CheckSection:
-    """A finding as the page shows it. more: the number of cases that are not shown."""
+    """A check's result as the page shows it. ``more`` is the number of cases that are not shown."""
 
     name: str
     title: str
@@ -93,7 +93,11 @@ class CheckSection:
 
 @dataclass(frozen=True, slots=True)
 class LossDetail:
-    """A group of lost writes with the rows that are shown of it. in_split_brain: how many a replaced node took."""
+    """A group of lost writes, with the table rows that the page shows for it.
+
+    Attributes:
+        in_split_brain: How many of the writes were acknowledged by a primary that had already been replaced.
+    """
 
     group: LossGroup
     rows: tuple[dict[str, JSON], ...]
@@ -102,7 +106,11 @@ class LossDetail:
 
 
 def run_page(history: History, document: RunDocument, folder: Path) -> str:
-    """Return a run's page. folder: its store, of which only the name is shown. About 3 s for a million ops."""
+    """Render a run's page. This takes about 3 s for a million operations.
+
+    Args:
+        folder: The directory in which the run is stored.
+    """
     run = run_report(history, document, Path(folder.name))
     times = op_times(history)
     roles = DATABASE_ROLES if run.postgresql.label else CONSENSUS_ROLES
@@ -168,7 +176,6 @@ def _excerpts(history: History) -> list[dict[str, JSON]]:
 
 
 def check_section(history: History, check: CheckResult) -> CheckSection:
-    """Return a finding as the page shows it."""
     return CheckSection(
         name=check.name,
         title=_title(check.name),
@@ -196,7 +203,7 @@ def _proof(history: History, evidence: Evidence) -> EvidenceItem:
 
 
 def clock_words(stamp: str) -> str:
-    """Return a timestamp as ``clock.timestamp`` writes it in a form for people."""
+    """Format a timestamp from ``clock.timestamp`` for display. Any other text is returned unchanged."""
     try:
         return f"{datetime.strptime(stamp, '%Y%m%dT%H%M%SZ'):%Y-%m-%d %H:%M:%S} UTC"
     except ValueError:
@@ -204,7 +211,7 @@ def clock_words(stamp: str) -> str:
 
 
 def settings_of(document: RunDocument) -> list[tuple[str, str]]:
-    """Return what the run was made of, flat: keys of cluster and drill with their values."""
+    """Return the settings of the run's cluster and drill as a flat list of (dotted key, value) pairs."""
     rows: list[tuple[str, str]] = []
     for root, tree in (("cluster", document.cluster), ("drill", document.drill)):
         _flatten(root, dict(tree), rows)
@@ -246,7 +253,7 @@ def _environment() -> Environment:
 
 
 def _subjects(checks: Sequence[str]) -> str:
-    """Return what some checks are about: ``the data loss and the downtime``."""
+    """Describe the subjects of some checks, for example as ``the data loss and the downtime``."""
     return joined([_SUBJECTS.get(name) or f"the check “{_title(name)}”" for name in checks])
 
 
@@ -262,12 +269,12 @@ def _sentence(clause: str) -> str:
 
 
 def asset(name: str) -> str:
-    """Return one of our own style sheets or scripts, to be inlined."""
+    """Return the text of a bundled style sheet or script, for inlining."""
     return (files("outlast.report.html") / "templates" / name).read_text(encoding="utf-8")
 
 
 def render(template: str, **values: object) -> str:
-    """Return a page from a template. Everything in values is escaped; the page may run our one script and no other."""
+    """Render a template with the values escaped. The content security policy allows only the bundled script."""
     script = asset("report.js")
     digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
     return (

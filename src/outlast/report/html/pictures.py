@@ -1,4 +1,4 @@
-"""Pictures of evidence: a cycle of transactions, the intervals around an op that fits nowhere, a branch in the log."""
+"""Diagrams of evidence: a dependency cycle, the operations around a non-linearizable one, and a timeline branch."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ OUTCOME_WORDS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Vertex:
-    """A transaction in a cycle's picture, at x, y. did: what its client asked for."""
+    """A transaction in the diagram of a cycle. ``did`` describes its operations."""
 
     x: float
     y: float
@@ -40,7 +40,14 @@ class Vertex:
 
 @dataclass(frozen=True, slots=True)
 class Arrow:
-    """A dependency: its path, where its label stands, its kind (ww, wr, rw, …) and the reason for it."""
+    """A dependency between two transactions.
+
+    Attributes:
+        path: The SVG path of the arrow.
+        x: With ``y``, the position of its label.
+        kind: The type of dependency, such as ww, wr or rw.
+        why: The reason for the dependency.
+    """
 
     path: str
     x: float
@@ -51,7 +58,7 @@ class Arrow:
 
 @dataclass(frozen=True, slots=True)
 class CyclePicture:
-    """A cycle of transactions, each of which must come before the next. size: of its square."""
+    """A cycle of transactions, each of which must precede the next. ``size`` is the side of the square diagram."""
 
     name: str
     size: float
@@ -60,7 +67,7 @@ class CyclePicture:
 
 
 def cycle_picture(details: Mapping[str, JSON]) -> CyclePicture | None:
-    """Return the picture of a transaction checker's cycle; None when the evidence holds none."""
+    """Return the diagram of the cycle in a transaction checker's evidence, or None if the evidence has none."""
     steps, did = details.get("steps"), details.get("transactions")
     if not isinstance(steps, list) or not isinstance(did, dict) or len(did) < 2:
         return None
@@ -82,7 +89,7 @@ def cycle_picture(details: Mapping[str, JSON]) -> CyclePicture | None:
 
 
 def _arrow(start: tuple[float, float], end: tuple[float, float], middle: float, kind: str, why: str) -> Arrow:
-    """Return an arrow that bends away from the middle, to its left side when it runs through it."""
+    """Return an arrow that curves away from the centre, or to its left if it would pass through the centre."""
     mx, my = (start[0] + end[0]) / 2, (start[1] + end[1]) / 2
     dx, dy = end[0] - start[0], end[1] - start[1]
     length = math.hypot(dx, dy) or 1.0
@@ -105,7 +112,13 @@ def _towards(a: tuple[float, float], b: tuple[float, float], distance: float) ->
 
 @dataclass(frozen=True, slots=True)
 class Interval:
-    """An op from invocation to completion. left, width: percent. kind: ``culprit``, ``open`` or ``before``."""
+    """An operation, drawn from its invocation to its completion.
+
+    Attributes:
+        left: Its start, in percent of the diagram's width. ``width`` has the same unit.
+        kind: ``culprit`` for the operation that cannot be linearized, ``open`` for one that is concurrent
+            with it, or ``before`` for an earlier one.
+    """
 
     op: int
     left: float
@@ -117,7 +130,11 @@ class Interval:
 
 @dataclass(frozen=True, slots=True)
 class IntervalPicture:
-    """Ops around one that cannot be placed, a row a client. key: the object, "" without one."""
+    """The operations around one that cannot be linearized, with a row for each client.
+
+    Attributes:
+        key: The object that they access, or "" if the evidence names none.
+    """
 
     rows: tuple[tuple[str, tuple[Interval, ...]], ...]
     first: str
@@ -168,7 +185,7 @@ def interval_picture(history: History, details: Mapping[str, JSON]) -> IntervalP
 
 
 def op_words(ops: Ops, index: int) -> str:
-    """Return what an op did in a few words: ``write 3``."""
+    """Describe an operation briefly, for example as ``write 3``."""
     value = value_of(ops, index)
     text = "" if value is None else str(value)
     text = text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
@@ -177,7 +194,13 @@ def op_words(ops: Ops, index: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class BranchPicture:
-    """A point at which survivors left a timeline. branch_at: percent from the left; lost_to: where its lost end is."""
+    """The point at which the surviving timeline branched off from one with lost writes.
+
+    Attributes:
+        branched_at: The LSN of the branch.
+        lost_to: The highest LSN among the lost writes.
+        behind_bytes: The distance between those two LSNs.
+    """
 
     old: int
     new: int
@@ -189,7 +212,7 @@ class BranchPicture:
 
 
 def branch_picture(history: History, group: LossGroup) -> BranchPicture | None:
-    """Return where the survivors' log left that of a group of lost writes; None when that is not known."""
+    """Return the diagram of the timeline branch that lost a group of writes, or None if the branch is unknown."""
     final = history.final
     if final is None or not group.branched_at:
         return None

@@ -1,4 +1,4 @@
-"""What happened to operations over time, in buckets: throughput by fate and latency percentiles."""
+"""Time series of a run's operations, in buckets: throughput by outcome, and latency percentiles."""
 
 from __future__ import annotations
 
@@ -23,10 +23,14 @@ QUANTILES: Final = {"p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1.0}
 
 @dataclass(frozen=True, slots=True)
 class OpTimes:
-    """A history's ops as the page needs them, (n) each: seconds since the load began, and fate.
+    """The times and outcomes of a history's operations, as arrays with one element for each operation.
 
-    end_s: completion, or invocation for one that never completed. latency_s: NaN for those. lost: acknowledged
-    and missing from the final read. hidden: left out of the curves; None if nothing is.
+    Attributes:
+        start_s: The invocation time, in seconds from the start of the workload.
+        end_s: The completion time, or the invocation time if the operation never completed.
+        latency_s: The latency, or NaN if the operation never completed.
+        lost: Whether the operation was acknowledged but is missing from the final read.
+        hidden: Whether the operation is omitted from the curves, or None if none is.
     """
 
     start_s: F64
@@ -38,7 +42,7 @@ class OpTimes:
 
 
 def op_times(history: History) -> OpTimes:
-    """Return the times and fates of all ops. O(n log n)."""
+    """Return the times and outcomes of all operations. O(n log n)."""
     ops = history.ops
     origin = history.start_ns or (int(ops.invoke_ns[0]) if len(ops) else 0)
     done = ops.complete_ns != NEVER
@@ -50,7 +54,10 @@ def op_times(history: History) -> OpTimes:
 
 
 def _probes(history: History) -> Mask:
-    """Return the ops that Outlast sent to fixed nodes. Standbys refuse them all the time, and they end no outage."""
+    """Return the mask of probe operations, which Outlast sends to fixed nodes.
+
+    The curves omit them, because standbys refuse them all the time and their success does not end an outage.
+    """
     ops = history.ops
     probes = np.zeros(len(ops), dtype=np.bool_)
     for code in range(len(ops.f_names)) if ops.probes else ():
@@ -60,7 +67,7 @@ def _probes(history: History) -> Mask:
 
 
 def lost_writes(history: History) -> Mask:
-    """Return which acknowledged writes, of all workloads in the final read, it misses. O(n log n)."""
+    """Return the mask of acknowledged writes, from all workloads, that are missing from the final read. O(n log n)."""
     lost = np.zeros(len(history.ops), dtype=np.bool_)
     for workload, missing in missing_writes(history):
         lost |= acks_of(history, workload) & missing
@@ -69,7 +76,11 @@ def lost_writes(history: History) -> Mask:
 
 @dataclass(frozen=True, slots=True)
 class Series:
-    """k buckets, each width_s seconds from start_s on. Rates per second by fate; latencies in ms, NaN where none."""
+    """Throughput and latency in consecutive buckets of ``width_s`` seconds, beginning at ``start_s``.
+
+    ``kept``, ``lost``, ``refused`` and ``unknown`` are operations per second. ``latency_ms`` has an array for
+    each of ``QUANTILES``, with NaN for a bucket that has no acknowledged operation.
+    """
 
     start_s: float
     width_s: float
@@ -84,12 +95,12 @@ class Series:
 
 
 def bucket_width_s(seconds: float, buckets_max: int) -> float:
-    """Return the smallest round width that cuts a time into at most buckets_max."""
+    """Return the smallest round bucket width that divides a period into at most ``buckets_max`` buckets."""
     return next((width for width in WIDTHS_S if width * buckets_max >= seconds), WIDTHS_S[-1])
 
 
 def series(times: OpTimes, start_s: float, end_s: float, width_s: float) -> Series:
-    """Return the ops that ended in [start_s, end_s) by bucket. O(n log n), one sort."""
+    """Aggregate the operations that ended in [start_s, end_s) into buckets. O(n log n), for one sort."""
     count = max(1, int(np.ceil((end_s - start_s) / width_s)))
     inside = (times.end_s >= start_s) & (times.end_s < start_s + count * width_s)
     if times.hidden is not None:
@@ -113,7 +124,7 @@ def series(times: OpTimes, start_s: float, end_s: float, width_s: float) -> Seri
 
 
 def _latencies(bucket: npt.NDArray[np.int64], latency_ms: F64, count: int) -> dict[str, F64]:
-    """Return the quantiles of each bucket: one sort of bucket and latency together."""
+    """Return each bucket's latency quantiles, using a single sort on a key that combines bucket and latency."""
     if not len(latency_ms):
         return {name: np.full(count, np.nan) for name in QUANTILES}
     step = float(latency_ms.max()) * 2 + 1

@@ -1,4 +1,4 @@
-"""Writes a run's page, or the comparison of several, to a file that is there whole or as it was before."""
+"""Writes HTML pages to files. A regular file is replaced atomically."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from outlast.report.matrix_report import MatrixReport
 
 
 def page_of(runs: Sequence[StoredRun]) -> str:
-    """Return the page of one run, or of several beside each other. runs: each a stored run and its folder."""
+    """Render the page of one run, or the comparison page if there are several runs."""
     if len(runs) > 1:
         return compare_page(runs)
     (history, document), folder = runs[0]
@@ -29,28 +29,31 @@ def page_of(runs: Sequence[StoredRun]) -> str:
 
 
 def write_page(path: Path, runs: Sequence[StoredRun]) -> None:
-    """Write the page of one run, or of several beside each other. Raises ConfigError naming the file that cannot
-    be written."""
+    """Write the page of one run, or the comparison of several. Raises ConfigError if the file cannot be written."""
     write_html(path, page_of(runs))
 
 
 def write_history_page(path: Path, name: str, checked: Checked) -> None:
-    """Write the page of a judged history. name: of its file. Raises as write_page does."""
+    """Write the page of a checked history from the file ``name``. Raises the same errors as ``write_page``."""
     write_html(path, history_page(name, checked))
 
 
 def write_matrix_page(path: Path, matrix: MatrixReport, runs: Sequence[StoredRun]) -> None:
-    """Write the page of a matrix. runs: those of its runs whose stores are still there. Raises as write_page does."""
+    """Write the page of a matrix. Raises the same errors as ``write_page``.
+
+    Args:
+        runs: The matrix's runs that are still stored.
+    """
     write_html(path, matrix_page(matrix, runs))
 
 
 def write_campaign_page(path: Path, campaign: CampaignReport, *, live: bool = False) -> None:
-    """Write the page of a campaign; a live one reloads itself. Raises as write_page does."""
+    """Write the page of a campaign. A ``live`` page reloads itself. Raises the same errors as ``write_page``."""
     write_html(path, campaign_page(campaign, live=live))
 
 
 def check_page_file(path: Path) -> None:
-    """Raise ConfigError for a file that no page can be written to: to be asked before long work."""
+    """Raise ConfigError if a page cannot be written to ``path``. Call it before long work, to fail early."""
     if not path.name or path.is_dir():
         raise ConfigError("expected a file, got a directory", file=str(path), key="--html")
     if not os.access(path.parent, os.W_OK | os.X_OK):
@@ -59,7 +62,7 @@ def check_page_file(path: Path) -> None:
 
 
 def write_html(path: Path, text: str) -> None:
-    """Write a page that is ready. Raises as write_page does."""
+    """Write rendered HTML to a file. Raises ConfigError if the file cannot be written."""
     check_page_file(path)
     try:
         if path.is_symlink() or (path.exists() and not path.is_file()):  # such as /dev/stdout
