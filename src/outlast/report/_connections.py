@@ -1,4 +1,4 @@
-"""What became of the new connections that a run opened through its route."""
+"""Summarises the outcomes of the probe that opens new connections through a run's route."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ _LIBPQ_PREFIX: Final = re.compile(r"^connection to server .*? failed: ")
 
 @dataclass(frozen=True, slots=True)
 class ConnectionCounts(Documented):
-    """The probe's attempts.
+    """Counts of the connection probe's attempts.
 
     Attributes:
-        refused: Those whose login or write returned an error.
-        unanswered: Those that were abandoned while they waited.
-        error: The most frequent reason for a refusal.
+        refused: The attempts whose login or write returned an error.
+        unanswered: The attempts that were abandoned while they waited for a response.
+        error: The most frequent error among the refused attempts.
     """
 
     attempts: int
@@ -32,7 +32,7 @@ class ConnectionCounts(Documented):
 
     @classmethod
     def of(cls, history: History) -> ConnectionCounts | None:
-        """Return the counts of a run; None if it had no probe."""
+        """Return the counts for a run, or None if it had no connection probe."""
         attempts = history.connections
         refused = [attempt for attempt in attempts if attempt.outcome == "refused"]
         unanswered = sum(attempt.outcome == "unanswered" for attempt in attempts)
@@ -46,7 +46,7 @@ def is_about_connections(check: Mapping[str, Any]) -> bool:
 
 
 def downtime_s(report: Mapping[str, Any]) -> float | None:
-    """Return the downtime in a run's JSON that was held to the limit: the workload's, or that of new connections."""
+    """Return the downtime that was checked against the limit in a run's JSON: the workload's or new connections'."""
     key = "connect_outage_s" if any(map(is_about_connections, report["checks"])) else "outage_s"
     seconds: float | None = report.get(key)
     return seconds

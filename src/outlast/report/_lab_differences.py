@@ -16,7 +16,11 @@ _BRIEF_MAX: Final = 10
 
 
 def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: bool = False) -> None:
-    """Add the differences. brief: leave the harmless ones, and the end of a long list, to the full report."""
+    """Add the differences to a terminal report.
+
+    Args:
+        brief: Whether to omit the harmless differences and truncate a long list.
+    """
     lines = described(differences)
     if brief and len(lines) > _BRIEF_MAX + 1:
         lines[_BRIEF_MAX:] = [f"and {len(lines) - _BRIEF_MAX} more; see the full report"]
@@ -42,7 +46,11 @@ def junit_properties(differences: Sequence[LabDifference]) -> dict[str, str]:
 def run_entries(
     from_files: Sequence[LabDifference], from_defaults: Sequence[SettingDifference] | None
 ) -> list[dict[str, JSON]] | None:
-    """Return ``differences`` of a run's JSON. Every entry has the fields of both kinds."""
+    """Return the ``differences`` field of a run's JSON.
+
+    It combines the differences from imported files with those from the programs' defaults. Every entry has
+    the fields of both kinds.
+    """
     entries = [
         one.to_document()
         | {"program": "import", "setting": one.yours, "value": one.lab, "default": None}

@@ -1,4 +1,4 @@
-"""A user's program in a run's report."""
+"""The part of a run's report that covers a program which the user supplied as the workload."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class ProgramReport(Documented):
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
-        """Return it, or None for a run without a program."""
+        """Return the report for a run's program, or None if the run had none."""
         if not history.programs:
             return None
         counts = [CommitCounts.of(history, record) for record in history.programs if record.is_measured]
@@ -55,7 +55,7 @@ class ProgramReport(Documented):
 
     @property
     def notes(self) -> list[tuple[str, str]]:
-        """What a reader needs beside the figures, with labels."""
+        """Notes that qualify the figures, as (label, text) pairs."""
         notes = [("Not checked", joined(self.unchecked))] if self.unchecked else []
         if self.started_late:
             notes.append(

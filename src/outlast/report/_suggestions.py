@@ -30,7 +30,11 @@ class Suggestion:
 
 
 def suggestions_for(cause: Cause, replay: str) -> tuple[Suggestion, ...]:
-    """Return what to try against a cause. replay: the command that repeats the run."""
+    """Return the suggested changes for a cause.
+
+    Args:
+        replay: The command that repeats the run.
+    """
     if cause.change is None:
         return (Suggestion(cause.remedy, risk=cause.risk or ""),) if cause.remedy else ()
     settings = [_assignment(key, value) for key, value in cause.change.settings.items()]

@@ -1,4 +1,4 @@
-"""A campaign on a terminal, from its report alone."""
+"""Prints a campaign's report on a terminal."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def campaign_table(campaign: CampaignReport) -> Table:
 
 
 def cell_columns(cell: CampaignCell) -> list[str]:
-    """Return what a table says of one cell, column by column."""
+    """Return the text of each column in a cell's row of the table."""
     outage = cell.outage_s
     remarks = {
         "more inconclusive": cell.runs - cell.counted,
@@ -77,7 +77,7 @@ def cell_columns(cell: CampaignCell) -> list[str]:
 
 
 def rate_words(cell: CampaignCell) -> str:
-    """Return how often a cell fails, with the interval: ``40% (23–59%)``."""
+    """Format a cell's failure rate with its confidence interval, such as ``40% (23–59%)``."""
     if cell.rate is None:
         return ""
     low, high = wilson(cell.failed, cell.counted)
@@ -101,7 +101,7 @@ def lines_below(campaign: CampaignReport) -> Iterator[str]:
 
 
 def comparison_lines(campaign: CampaignReport) -> Iterator[str]:
-    """Yield where failures begin, and for each pair of cells a line on failures and one on outages."""
+    """Yield the first settings that failed, and the comparisons of failure rate and downtime between cells."""
     for settings in campaign.first_bad:
         yield f"First setting that failed: {settings}"
     for difference in campaign.differences:

@@ -1,6 +1,6 @@
-"""A campaign as reports show it: how often each cell fails, why, how long its outages are, and whether cells differ.
+"""The report of a campaign: each cell's failure rate, kinds of failure and downtime, and how the cells differ.
 
-Made from the stored rows alone, and small: 10,000 runs take less than a second.
+It is computed from the stored rows alone, which takes less than a second for 10,000 runs.
 """
 
 from __future__ import annotations
@@ -21,12 +21,17 @@ from outlast.report.suite_report import SKIPPED
 
 ECDF_STEPS: Final = 100
 SHARES: Final = {"p50": 0.5, "p90": 0.9, "p99": 0.99}
-"""The quantiles of outages that are shown, by name."""
+"""The quantiles of downtime that are reported, by name."""
 
 
 @dataclass(frozen=True, slots=True)
 class FailureGroup:
-    """Failures of one kind. signature: which checks failed, and why. reason, replay, store: of the first of them."""
+    """The runs that failed in the same way.
+
+    Attributes:
+        signature: Which checks failed, and why.
+        reason: The summary of the first run's failed checks. ``replay`` and ``store`` are also from that run.
+    """
 
     signature: str
     runs: int
@@ -37,7 +42,7 @@ class FailureGroup:
 
 @dataclass(frozen=True, slots=True)
 class FreshRepeat:
-    """A run that failed on a reused lab, and its repeat on a fresh one; fresh is None until that has ended."""
+    """A run that failed on a reused lab, and its repeat on a fresh lab. ``fresh`` is None until the repeat ends."""
 
     reused: CampaignRun
     fresh: CampaignRun | None
@@ -49,7 +54,6 @@ class FreshRepeat:
         return f"seed {reused.seed}{where} on a reused lab: {_result(reused)}; on a fresh lab: {again}"
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
 
         def result(run: CampaignRun) -> JSON:
             return {key: getattr(run, key) for key in ("verdict", "signature", "reason", "store")}
@@ -68,9 +72,12 @@ def _result(run: CampaignRun) -> str:
 
 @dataclass(frozen=True, slots=True)
 class OutageSpread:
-    """The outages of a cell's runs, seconds. quantiles: by the names of SHARES.
+    """The distribution of downtime over a cell's runs, in seconds.
 
-    ecdf: (seconds, share of the runs that were out for no longer), ascending; at most ECDF_STEPS of them.
+    Attributes:
+        quantiles: The quantiles, keyed by the names in ``SHARES``.
+        ecdf: The empirical distribution function, as at most ``ECDF_STEPS`` ascending pairs of seconds and
+            the fraction of runs whose downtime was no longer than that.
     """
 
     quantiles: dict[str, Quantile]
@@ -79,7 +86,7 @@ class OutageSpread:
     ecdf: tuple[tuple[float, float], ...]
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed: each quantile, and the interval that holds the true one."""
+        """Return the JSON form, which includes each quantile's confidence interval."""
         found = self.quantiles.items()
         return {
             **{name: round(one.value, 3) for name, one in found},
@@ -92,11 +99,15 @@ class OutageSpread:
 
 @dataclass(frozen=True, slots=True)
 class CampaignCell:
-    """The runs with the same settings. counted: those that passed or failed; the others prove nothing.
+    """The results of the runs that have the same settings.
 
-    rate: None where nothing was counted. skipped: why the drill cannot be run so, "" where it can. repeated: runs
-    that were begun more than once; a limit of time that they missed at first is not in the rate. reused: runs
-    on the lab of an earlier one. fast_forward: whether detection was skipped in its runs.
+    Attributes:
+        counted: The number of runs that passed or failed. The others are inconclusive.
+        repeated: The number of runs that were retried. Only the last attempt counts, so the failure rate does
+            not include a time limit that an earlier attempt missed.
+        skipped: Why the drill cannot run with these settings, or "" if it can.
+        reused: The number of runs on a reused lab.
+        fast_forward: Whether failure detection was skipped in any of the runs.
     """
 
     settings: str
@@ -112,11 +123,11 @@ class CampaignCell:
 
     @property
     def rate(self) -> float | None:
-        """The share of failures among the counted."""
+        """The fraction of the counted runs that failed, or None if there are none."""
         return self.failed / self.counted if self.counted else None
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed. rate_low, rate_high: Wilson, 95 %."""
+        """Return the JSON form. ``rate_low`` and ``rate_high`` are the 95% Wilson interval of the failure rate."""
         low, high = wilson(self.failed, self.counted)
         return {
             "settings": self.settings,
@@ -138,7 +149,7 @@ class CampaignCell:
 
 @dataclass(frozen=True, slots=True)
 class CellDifference(Documented):
-    """Whether a cell differs from the first of its drill: in how often it fails, and in how long its outages are."""
+    """Compares a cell's failure rate and downtime with those of ``base``, the first cell of the same drill."""
 
     settings: str
     base: str
@@ -148,9 +159,11 @@ class CellDifference(Documented):
 
 @dataclass(frozen=True, slots=True)
 class CampaignReport:
-    """A campaign, however far it has come.
+    """The report of a campaign, which may still be running.
 
-    first_bad: of each drill whose first settings never failed, the first that did, in the order they were given.
+    Attributes:
+        first_bad: For each drill whose first cell had no failure, the settings of the first cell that had
+            one. The cells are in the order that the user specified.
     """
 
     drill: str
@@ -167,11 +180,11 @@ class CampaignReport:
 
     @property
     def fast_forward_lines(self) -> tuple[str, ...]:
-        """A warning if detection was skipped in some runs; else nothing."""
+        """A warning if failure detection was skipped in any run, or else ()."""
         return (SKIPPED_DETECTION,) if any(cell.fast_forward for cell in self.cells) else ()
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as ``outlast campaign --json`` prints it."""
+        """Return the document that ``outlast campaign --json`` prints."""
         return document_of(
             self,
             "drill verdict version_lines seed replay store started cells differences first_bad fresh_repeats",
@@ -179,13 +192,12 @@ class CampaignReport:
 
 
 def campaign_verdict(runs: Sequence[CampaignRun]) -> Verdict:
-    """Return ``fail`` with one failure, ``invalid`` without a run that counts, else ``pass``."""
+    """Return ``fail`` if any run failed, or else ``pass`` if any run passed, or else ``invalid``."""
     verdicts = {run.verdict for run in runs}
     return next((verdict for verdict in (Verdict.FAIL, Verdict.PASS) if verdict in verdicts), Verdict.INVALID)
 
 
 def campaign_report(store: CampaignStore) -> CampaignReport:
-    """Return the report of a stored campaign."""
     plan = store.plan
     names = [" ".join(cell) for cell in plan.cells]
     by_cell: dict[str, list[CampaignRun]] = {name: [] for name in names}
@@ -254,7 +266,7 @@ def _cell(settings: str, runs: Sequence[CampaignRun]) -> CampaignCell:
 
 
 def _outages(runs: Sequence[CampaignRun]) -> list[float]:
-    """Return the outages of the runs that count."""
+    """Return the downtimes of the runs that passed or failed."""
     counted = (run for run in runs if run.verdict in (Verdict.PASS, Verdict.FAIL))
     return [run.outage_s for run in counted if run.outage_s is not None]
 

@@ -1,4 +1,4 @@
-"""A run's events and log lines in a few lines for a terminal."""
+"""Summarises a run's events and log lines for a terminal."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from outlast.history.cluster_logs import ClusterLogs, RunLogEntry
 from outlast.history.wording import plural
 
 SHOWN_MAX: Final = 8
-"""Of events, and of log lines."""
+"""The maximum number of events to show, and also the maximum number of log lines."""
 _CHARS_MAX: Final = 160
 _ROLE_CHANGE: Final = re.compile(
     r"promot|demot|shutdown request|leader key|PANIC|CRITICAL|terminated by signal", re.IGNORECASE

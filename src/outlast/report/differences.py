@@ -1,4 +1,4 @@
-"""The settings in which a lab differed from the real programs' defaults, in a few lines for a terminal."""
+"""Summarises, for a terminal, the settings in which a lab differed from the programs' defaults."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from outlast.history.differences import SettingDifference
 from outlast.history.wording import plural
 
 SHOWN_MAX: Final = 3
-"""For each program."""
+"""The maximum number of settings to show for each program."""
 _VALUE_MAX: Final = 24
 
 
 def difference_lines(differences: Sequence[SettingDifference]) -> list[str]:
-    """Return a count, then a line for each program with the settings that affect failover and were not stated."""
+    """Return a count, and a line for each program with its failover settings that the user did not specify."""
     if not differences:
         return []
     stated = sum(found.stated for found in differences)

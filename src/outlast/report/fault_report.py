@@ -1,4 +1,4 @@
-"""A fault as reports show it: from its real start to its real end, and why it ended."""
+"""Formats the period in which a fault was active, and the reason why it ended."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ _ENDINGS: Final[dict[str, str]] = {
 
 
 def ending_note(ending: str, evidence: str) -> str:
-    """Return why a fault ended before its healing; "" for one that held, or that simply completed."""
+    """Explain why a fault ended before it was healed. Return "" if it lasted until then, or completed normally."""
     if ending in _ENDINGS:
         return f"{_ENDINGS[ending]}: {evidence}"
     return evidence and f"ended early on some targets: {evidence}"
 
 
 def span(start_s: float, end_s: float | None) -> str:
-    """Return when a fault held, to a tenth of a second. end_s: None if it never ended."""
+    """Format the period in which a fault was active, to a tenth of a second. ``end_s`` is None if it never ended."""
     if end_s is None:
         return f"from {start_s:.1f} s, not healed"
     start, end = f"{start_s:.1f}", f"{end_s:.1f}"

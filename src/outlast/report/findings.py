@@ -17,7 +17,11 @@ NOT_JUDGED: Final = "not checked"
 
 @dataclass(frozen=True, slots=True)
 class CheckResult(Documented):
-    """What a check found, as reports show it: see Finding. margin: how far the value is from its limit."""
+    """The result of a check, as reports show it. See ``Finding`` for the fields.
+
+    Attributes:
+        margin: How far the value is from its limit.
+    """
 
     name: str
     verdict: Verdict
@@ -35,7 +39,7 @@ class CheckResult(Documented):
     obstacle: _Obstacle | None = None
 
     def remainder(self, shown: int) -> int:
-        """Return how many cases follow the first few pieces of evidence, including those that were never stored."""
+        """Return how many cases remain after the first ``shown`` pieces of evidence, including unstored ones."""
         return len(self.evidence[shown:]) + omitted_cases(self.omitted, self.anomalies, self.evidence)
 
     @property
@@ -45,24 +49,23 @@ class CheckResult(Documented):
 
     @property
     def explained(self) -> dict[str, str]:
-        """What the anomalies that were found mean, by name."""
+        """The meaning of each anomaly that was found, keyed by its name."""
         return {name: text for name in self.anomalies if (text := meaning(name))}
 
     @property
     def allowed(self) -> str:
-        """The sentence that belongs beside the anomalies of a pass; "" without any."""
+        """A note that the anomalies are allowed if the check passed despite them, or else ""."""
         if self.verdict is not Verdict.PASS or not self.anomalies:
             return ""
         return f"all of them are allowed {'at ' + self.consistency if self.consistency else 'here'}"
 
     @property
     def cause_lines(self) -> list[str]:
-        """The cause, its log lines and its remedy as lines of text; none where no cause was looked for."""
+        """The cause, its log lines and its remedy as lines of text, or [] if no cause was searched for."""
         return self.cause.text_lines() if self.cause else []
 
     @classmethod
     def of(cls, finding: Finding) -> CheckResult:
-        """Return a checker's finding as a result."""
         return cls(
             finding.name,
             finding.verdict,
@@ -82,7 +85,7 @@ class CheckResult(Documented):
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> Self:
-        """Return a stored result. Earlier releases recorded the obstacle only in the summary, in these words."""
+        """Read a stored result. Earlier releases did not store ``obstacle``, so it is inferred from the summary."""
         result = value_of(cls, document)
         summary = "" if "obstacle" in document else str(result.summary)
         if result.verdict is Verdict.INVALID and "this machine was too busy" in summary:
@@ -92,7 +95,6 @@ class CheckResult(Documented):
         return result
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
         return document_of(
             self,
             "name verdict summary value limit margin anomalies evidence elapsed_s consistency explained "
@@ -101,5 +103,4 @@ class CheckResult(Documented):
 
 
 def finding_document(finding: Finding) -> dict[str, JSON]:
-    """Return a finding as a JSON document."""
     return CheckResult.of(finding).to_document()

@@ -1,7 +1,8 @@
-"""Runs as JUnit XML, for a CI server: one suite a drill, one case a check and one for the drill's verdict.
+"""Renders runs as JUnit XML for CI servers: a test suite per drill, with a case per check and one for the verdict.
 
-A check that fails is a <failure>; one that is unknown or invalid is an <error>: it says nothing of the database. The
-schema is Jenkins's, https://github.com/jenkinsci/xunit-plugin (junit-10.xsd). Times are UTC, without a zone.
+A failed check is a <failure>. An unknown or invalid check is an <error>, because it proves nothing about the
+database. The schema is Jenkins's, https://github.com/jenkinsci/xunit-plugin (junit-10.xsd). Times are in UTC,
+without a time zone.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _NO_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")  
 
 
 def junit(members: Sequence[MemberReport]) -> str:
-    """Return runs, or the members of a suite, as one JUnit document."""
+    """Return runs, or the tests of a suite, as one JUnit document."""
     return junit_xml(
         [_skipped(member) if isinstance(member, SkippedReport) else _suite(member) for member in members]
     )
@@ -121,7 +122,7 @@ def case_element(
 
 
 def _lines(check: CheckResult) -> list[str]:
-    """Return a check's summary, its cause and its evidence, a line each."""
+    """Return a check's summary, cause and evidence as a list of lines."""
     messages = [piece.message for piece in check.evidence]
     more = [f"… and {remainder:,} more"] if (remainder := check.remainder(EVIDENCE_MAX)) else []
     return [check.summary, *check.cause_lines, *messages[:EVIDENCE_MAX], *more]
@@ -132,5 +133,5 @@ def _seconds(value: Number | None) -> str:
 
 
 def _clean(text: str) -> str:
-    """Replace what XML cannot hold: a server's message may carry any byte."""
+    """Replace the characters that XML does not allow. A server's message can contain any byte."""
     return _NO_XML.sub("\ufffd", text)

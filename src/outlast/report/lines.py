@@ -30,12 +30,11 @@ Span = tuple[str, str]
 class Lines:
     """Collects styled lines and prints their text literally, without markup.
 
-    They become segments, because Rich's Text would expand the tabs of a diff.
+    The lines are stored as Rich segments, because Rich's Text would expand the tabs in a diff.
 
     Args:
-        console: Where they are printed.
-        indent: The columns before a label.
-        label_width: The columns from the start of a label to its text.
+        indent: The number of columns before a label.
+        label_width: The number of columns from the start of a label to its text.
     """
 
     def __init__(self, console: Console, indent: int = 2, label_width: int = 17) -> None:
@@ -44,12 +43,12 @@ class Lines:
         self.width = min(console.width, WIDTH_MAX) if console.is_terminal else sys.maxsize
 
     def line(self, *spans: Span) -> None:
-        """Add one line as it is."""
+        """Add one line without wrapping it."""
         self._segments += [Segment(literal(text), Style.parse(style or "none")) for text, style in spans]
         self._segments.append(Segment.line())
 
     def prose(self, text: str, style: str = "", lead: Span = ("", "")) -> None:
-        """Add wrapped text after a lead, under which the following lines are indented. Empty text adds nothing."""
+        """Add wrapped text after the prefix ``lead``, with a hanging indent. Empty text adds nothing."""
         for row in wrap(text, self.width - len(lead[0])):
             self.line(lead, (row, style))
             lead = (" " * len(lead[0]), "")
@@ -62,7 +61,7 @@ class Lines:
             self.prose(text, style, (" " * len(lead), ""))
 
     def label(self, text: str) -> Span:
-        """Return a label, filled up to the column of its text."""
+        """Return a label, indented and padded to the column at which its text starts."""
         return f"{' ' * self._indent}{text:<{self._label_width - 1}} ", "dim"
 
     def field(self, label: str, text: str, style: str = "") -> None:
@@ -81,7 +80,7 @@ class Lines:
         self.prose(text, "bold")
 
     def print(self) -> None:
-        """Print the lines collected so far, and forget them."""
+        """Print the lines collected so far, and clear them."""
         self._console.print(Segments(self._segments), soft_wrap=True, end="")
         self._segments = []
 

@@ -1,4 +1,4 @@
-"""Text from outside (names, messages of servers and programs), made safe to show on a terminal."""
+"""Makes untrusted text, such as names and the messages of servers and programs, safe to print on a terminal."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _KEPT = "\n\t"
 
 
 def literal(text: str) -> str:
-    """Return text whose control characters are shown, not sent."""
+    """Replace control characters, other than newlines and tabs, with visible escape sequences."""
     return "".join(
         char
         if char in _KEPT or unicodedata.category(char) not in ("Cc", "Cf")
@@ -23,6 +23,6 @@ def literal(text: str) -> str:
 
 def literal_text(text: str, style: str = "") -> Text:
     """Return text to be printed by Rich literally: no markup has an effect, and control characters are shown."""
-    from rich.text import Text  # here, because plain lines do without
+    from rich.text import Text  # imported late, because plain output does not need Rich
 
     return Text(literal(text), style=style)

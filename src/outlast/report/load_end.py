@@ -1,4 +1,4 @@
-"""Why the load of a run ended when it did."""
+"""Records when and why a run's workload ended."""
 
 from __future__ import annotations
 
@@ -10,18 +10,19 @@ from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 LOAD_END: Final = "load_end"
-"""Its key in a run's notes and in the report."""
+"""The key under which a ``LoadEnd`` is stored in a run's notes and in its report."""
 
 
 @dataclass(frozen=True, slots=True)
 class LoadEnd(Documented):
-    """The end of a drill's load.
+    """The end of a drill's workload.
 
-    Args:
+    Attributes:
         reason: ``recovered`` or ``duration``.
-        at_s: Seconds from the start of the load.
+        at_s: The time of the end, in seconds from the start of the workload.
         duration_s: The drill's duration.
-        missing: What recovery still lacked, if the drill was to end at recovery and reached its duration instead.
+        missing: Why the cluster did not count as recovered, if the drill was to end on recovery but reached
+            its duration first.
     """
 
     reason: str
@@ -31,7 +32,7 @@ class LoadEnd(Documented):
 
     @classmethod
     def stored(cls, notes: Mapping[str, JSON]) -> LoadEnd | None:
-        """Return it from a run's notes; None if they do not have it."""
+        """Read it from a run's notes, or return None if they do not contain it."""
         match notes.get(LOAD_END):
             case {
                 "reason": str(reason),
@@ -44,7 +45,7 @@ class LoadEnd(Documented):
 
     @property
     def summary(self) -> str:
-        """A clause for reports; "" for a load that was simply meant to run for its duration."""
+        """A clause for reports, or "" if the workload simply ran for its planned duration."""
         if self.reason == "recovered":
             return (
                 f"ended at {self.at_s:.1f} s of at most {self.duration_s:g} s, once the cluster had recovered"

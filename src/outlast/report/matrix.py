@@ -1,4 +1,4 @@
-"""A matrix on a terminal, from its report alone."""
+"""Prints a matrix's report on a terminal."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def print_matrix(console: Console, matrix: MatrixReport) -> None:
 
 
 def cell_columns(cell: CellReport) -> list[str]:
-    """Return what a table says of one cell, column by column."""
+    """Return the text of each column in a cell's row of the table."""
     figures = cell.figures
     outage, rejoin, model = figures.outage_s, figures.rejoin_s, figures.model
     over = "longer than predicted" if figures.within_model is False else ""

@@ -1,4 +1,4 @@
-"""A matrix as reports show it and as it is stored: cells, each a drill on a system with a profile."""
+"""The report of a matrix, as it is shown and stored. Each cell is one drill on one system with one profile."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from outlast.report.statistics import median_interval
 
 @dataclass(frozen=True, slots=True)
 class FigureRange:
-    """A figure over the runs of a cell, seconds."""
+    """The values of one figure over the runs of a cell, in seconds."""
 
     median: float
     min: float
@@ -24,19 +24,23 @@ class FigureRange:
     values: tuple[float, ...]
 
     def uncertainty(self) -> str:
-        """Return how well the median is known: its interval, or the range of runs that are too few for one."""
+        """Describe the median's confidence interval or, if there are too few runs for one, the range of values."""
         if interval := median_interval(self.values):
             return f"95% CI: {interval[0]:.2f}–{interval[1]:.2f}"
         return "1 run" if len(self.values) == 1 else f"{len(self.values)} runs: {self.min:.2f}–{self.max:.2f}"
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored."""
         return document_of(self, "median interval min max values", interval=median_interval(self.values))
 
 
 @dataclass(frozen=True, slots=True)
 class CellFigures(Documented):
-    """What the runs of a cell have measured. runs: how many ended. stores: one folder a run; else None without any."""
+    """The measurements of a cell's runs. A figure is None if no run measured it.
+
+    Attributes:
+        runs: The number of runs that finished.
+        stores: The directory of each run.
+    """
 
     runs: int = 0
     outage_s: FigureRange | None = None
@@ -52,7 +56,12 @@ class CellFigures(Documented):
 
 @dataclass(frozen=True, slots=True)
 class CellReport:
-    """One drill on one system with one profile. verdict: skipped, too. reason: why it was skipped or failed."""
+    """The result of one drill on one system with one profile.
+
+    Attributes:
+        verdict: The value of a ``Verdict``, or ``skipped``.
+        reason: Why the cell was skipped or ended with an error, or None.
+    """
 
     system: str
     profile: str
@@ -64,20 +73,22 @@ class CellReport:
     figures: CellFigures
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored."""
         return document_of(self, "system profile drill title sync verdict reason *figures")
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> CellReport:
-        """Return a cell as it was stored."""
         return value_of(cls, document, figures=value_of(CellFigures, document))
 
 
 @dataclass(frozen=True, slots=True)
 class MatrixReport(Documented):
-    """A matrix. complete: whether all cells are there. names: the drills'. runs: asked for a cell.
+    """The report of a matrix.
 
-    drills: each run's document, which are stored beside the cells for whoever wants to look further.
+    Attributes:
+        complete: Whether all cells have finished.
+        names: The names of the drills.
+        runs: The requested number of runs per cell.
+        drills: The full document of each run, for readers who need more detail than the cells give.
     """
 
     matrix: str
@@ -97,12 +108,12 @@ class MatrixReport(Documented):
 
     @property
     def fast_forward_lines(self) -> tuple[str, ...]:
-        """A warning if detection was skipped in its runs; else nothing."""
+        """A warning if failure detection was skipped in any run, or else ()."""
         return (SKIPPED_DETECTION,) if any(run.get(FAST_FORWARD) for run in self.drills) else ()
 
     @property
     def version_lines(self) -> tuple[str, ...]:
-        """Which PostgreSQL versions ran, after a warning for each that was not the wanted one."""
+        """A warning for each unexpected PostgreSQL version, followed by a line that lists the versions that ran."""
         return version_lines(
             (run.get("postgresql_version"), run.get("version_warning")) for run in self.drills
         )

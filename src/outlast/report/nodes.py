@@ -1,4 +1,4 @@
-"""What each node showed over time: its role and timeline as spans, who held the leader's lock, standbys' lag."""
+"""Turns a run's observations into time series: each node's role and timeline, the leader, and replication lag."""
 
 from __future__ import annotations
 
@@ -15,15 +15,20 @@ from outlast.history.history import History, NodeObservation
 from outlast.history.op import F64
 
 KNOWN_S: Final = 1.2
-"""How long what was seen of a position is good for."""
+"""How long a sample of a node's position or lag is considered current."""
 
 UNSEEN_S: Final = 3.0
-"""A node of which nothing was seen for longer is shown as unseen from its last sample on."""
+"""If a node has no new sample for this long, it is shown as ``unseen`` from then until its next sample."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stretch:
-    """A node's state from start_s to end_s. role: ``primary``, ``standby``, ``silent`` or ``unseen``."""
+    """A period in which a node's state did not change.
+
+    Attributes:
+        role: ``primary``, ``standby``, ``silent`` if the node reported no role, or ``unseen`` if it was not
+            probed.
+    """
 
     start_s: float
     end_s: float
@@ -39,7 +44,7 @@ def node_names(history: History) -> tuple[str, ...]:
 
 
 def stretches(history: History, node: str, end_s: float) -> tuple[Stretch, ...]:
-    """Return a node's own story until end_s, by what it said of itself. O(observations)."""
+    """Return a node's states until ``end_s``, as the node itself reported them. O(observations)."""
     mine = [look for look in history.observations if look.source == "node" and look.node == node]
     story: list[Stretch] = []
     for look, following in zip_longest(mine, mine[1:]):
@@ -54,12 +59,15 @@ def stretches(history: History, node: str, end_s: float) -> tuple[Stretch, ...]:
 
 
 def lock_stretches(history: History, end_s: float) -> tuple[tuple[float, float, str], ...]:
-    """Return (start_s, end_s, holder) of the leader's lock in the consensus store; holder "" while nobody had it."""
+    """Return (start_s, end_s, holder) for each period of the leader lock in the DCS.
+
+    The holder is "" while the lock was free, and "?" while the DCS was unreachable.
+    """
     return _held(history, "dcs", end_s)
 
 
 def store_leaders(history: History, end_s: float) -> tuple[tuple[float, float, str], ...]:
-    """Return (start_s, end_s, member) of the consensus store's own leadership."""
+    """Return (start_s, end_s, member) for each period of the DCS's own leadership."""
     return _held(history, "consensus", end_s)
 
 
@@ -78,7 +86,7 @@ def _held(history: History, source: str, end_s: float) -> tuple[tuple[float, flo
 
 
 def _extend(stretches: list[Stretch], stretch: Stretch) -> None:
-    """Append a stretch, or lengthen the last one when nothing changed."""
+    """Append a period, or extend the last one if the state is the same."""
     last = stretches[-1] if stretches else None
     same = last is not None and (last.role, last.timeline, last.durability) == (
         stretch.role,
@@ -92,10 +100,12 @@ def _extend(stretches: list[Stretch], stretch: Stretch) -> None:
 
 
 def lags(history: History) -> dict[str, tuple[F64, F64]]:
-    """Return (seconds, bytes behind) by standby.
+    """Return each standby's replication lag as two arrays: times in seconds, and lag in bytes.
 
-    What the primary says of it, and while it says nothing (a standby that is cut off is not in its list), how far
-    the standby's own position is behind the primary's, interpolated to the same moment. O(n log n).
+    The lag is the one that the primary reports. The primary does not list a standby that is cut off, so the
+    lag is then the difference between the standby's own position and the primary's, interpolated to the same
+    time. Each of a standby's samples is compared with all of the primary's reports on it, so the cost is
+    quadratic in the number of samples.
     """
     observations = history.observations
     said = [look for look in observations if look.source == "replication" and look.lag_bytes is not None]
@@ -126,7 +136,10 @@ def lags(history: History) -> dict[str, tuple[F64, F64]]:
 
 
 def _head_at(heads: list[tuple[float, int, int]], at_s: float) -> float | None:
-    """Return the primary's position at a moment, between two looks at the same timeline; None when not known."""
+    """Return the primary's position at a time, or None if it is unknown.
+
+    The position is interpolated between two samples on the same timeline, or else taken from a recent sample.
+    """
     after = bisect_right(heads, (at_s, 0, 0))
     if after == 0:
         return None
@@ -138,7 +151,7 @@ def _head_at(heads: list[tuple[float, int, int]], at_s: float) -> float | None:
 
 
 def _leading(primaries: Iterable[NodeObservation]) -> list[NodeObservation]:
-    """Return the observations of whoever was primary on the newest timeline so far."""
+    """Return the primaries' observations in time order, without those from a timeline that was already superseded."""
     newest, leaders = 0, []
     for look in sorted(primaries, key=lambda each: each.at_ns):
         if look.timeline >= newest:

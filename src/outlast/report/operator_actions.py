@@ -12,7 +12,7 @@ from outlast.history.store import RunDocument
 
 @dataclass(frozen=True, slots=True)
 class ActionReport:
-    """One operator action. at_s: when it began, in seconds from the start of the load."""
+    """One operator action. ``at_s`` is its start, in seconds from the start of the workload."""
 
     at_s: float
     action: str
@@ -34,7 +34,6 @@ class OperatorReport(Documented):
 
     @classmethod
     def of(cls, history: History, document: RunDocument) -> OperatorReport:
-        """Return the report of a stored run."""
         switches = document.drill.get("operator")
         off = tuple(name for name, on in switches.items() if not on) if isinstance(switches, dict) else ()
         return cls(action_reports(history), off)

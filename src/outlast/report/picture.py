@@ -1,4 +1,4 @@
-"""A run as a picture in plain text: who led, when something was broken, which writes were acknowledged, kept or lost.
+"""Draws a run as a plain-text chart of the nodes' roles, the faults, and the committed and lost writes.
 
 pg-node-1  PPPPPPPPP..............sssssss
 pg-node-2  sssssssssssssssPPPPPPPPPPPPPPP
@@ -28,10 +28,14 @@ _LEADER_LEGEND: Final = LEGEND.replace("P primary  s standby", "L leader  f foll
 
 
 def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -> tuple[str, ...]:
-    """Return the lines of the picture, each of width columns behind its name; () for a run without an answer.
+    """Return the lines of the chart, or () if no operation completed. O(ops + observations).
 
-    It spans the load, even if the clients hang. A column shows what held at its end, and a lost write rather
-    than a kept one. With has_leader, the roles are leader and follower. O(ops + observations).
+    The chart spans the entire workload, even if the clients hang. A column shows each node's role at the end
+    of its interval, and a lost write takes precedence over a kept one.
+
+    Args:
+        width: The number of columns after each line's label.
+        has_leader: Whether to call the roles leader and follower.
     """
     ops = history.ops
     done = ops.complete_ns != NEVER

@@ -1,4 +1,4 @@
-"""Which PostgreSQL a run tested, and whether that is the one that its cluster file stands for."""
+"""Reports which PostgreSQL version a run tested, and whether it matches the version in the cluster file."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from outlast.history.history import JSON
 
 RAN: Final = "PostgreSQL"
 UPGRADED_FROM: Final = "PostgreSQL before the upgrade"
-"""Keys of a run's versions."""
+"""The keys of the PostgreSQL versions in a run's ``versions``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,21 +30,21 @@ class PostgresqlVersion:
 
     @classmethod
     def of(cls, versions: Mapping[str, str], cluster: Mapping[str, JSON]) -> PostgresqlVersion:
-        """Return it from the versions and the cluster document that a run stores."""
+        """Read the versions from a stored run's ``versions`` and cluster document."""
         upgraded_from = _number(versions.get(UPGRADED_FROM))
         wanted = cluster.get("production_version") or (None if upgraded_from else cluster.get("version"))
         return cls(_number(versions.get(RAN)), None if wanted is None else str(wanted), upgraded_from)
 
     @property
     def label(self) -> str | None:
-        """``PostgreSQL 17.10``, or None."""
+        """A label such as ``PostgreSQL 17.10``, or None if the version is unknown."""
         if self.ran is None:
             return None
         return f"PostgreSQL {f'{self.upgraded_from} upgraded to ' if self.upgraded_from else ''}{self.ran}"
 
     @property
     def warning(self) -> str | None:
-        """The sentence that a verdict carries when another version ran than the wanted one, or None."""
+        """A warning for the verdict if the tested version differs from the wanted one, or else None."""
         if self.ran is None or self.wanted is None:
             return None
         wanted = self.wanted.split(".")
@@ -55,12 +55,16 @@ class PostgresqlVersion:
         return f"Different {kind} version: this ran on {self.label}, but your cluster has {self.wanted}."
 
     def to_document(self) -> dict[str, JSON]:
-        """Return the fields that it adds to a verdict."""
+        """Return the fields that are added to a report's JSON."""
         return {"postgresql_version": self.ran, "version_warning": self.warning}
 
 
 def version_lines(runs: Iterable[tuple[JSON, JSON]]) -> tuple[str, ...]:
-    """Return what a verdict on several runs says of PostgreSQL, from the version and the warning of each."""
+    """Return the lines about PostgreSQL versions for a verdict on several runs.
+
+    Args:
+        runs: The version and the version warning of each run.
+    """
     pairs = list(runs)
     versions = dict.fromkeys(str(version) for version, _ in pairs if version)
     warnings = dict.fromkeys(str(warning) for _, warning in pairs if warning)
@@ -68,6 +72,6 @@ def version_lines(runs: Iterable[tuple[JSON, JSON]]) -> tuple[str, ...]:
 
 
 def _number(reported: str | None) -> str | None:
-    """Return ``15.8`` of a server_version such as ``15.8 (Debian 15.8-0+deb12u1)``."""
+    """Extract ``15.8`` from a server_version such as ``15.8 (Debian 15.8-0+deb12u1)``."""
     match = re.match(r"\d\S*", reported or "")
     return match[0] if match else None

@@ -1,4 +1,4 @@
-"""Why operations were not acknowledged: what servers said, or what became of connections; how often, and when."""
+"""Groups the operations that were not acknowledged by their error, with a count and a period for each group."""
 
 from __future__ import annotations
 
@@ -14,23 +14,33 @@ from outlast.history.history import History
 from outlast.history.op import NEVER, Outcome
 
 REASONS_MAX: Final = 12
-"""Rarer reasons than the first so many are one line together."""
+"""The number of reasons that are listed separately. Rarer reasons are combined into one entry."""
 
 CHARS_MAX: Final = 160
 _NO_ANSWER: Final = "no response before the workload ended"
 _LIBPQ_GUESS: Final = " This probably means"
 _LOOPBACK: Final = 'connection to server at "127.0.0.1", port … failed'
-"""Without its port it names no server, and often it is only our end of a tunnel."""
+"""A message prefix that is shortened, because a loopback address without its port identifies no server.
+
+Often it is only Outlast's end of a tunnel.
+"""
 _OTHERS: Final = "other reasons"
 _VARYING: Final = re.compile(r"(?<![\d.])\d{3,}(?!\.?\d)|0x[0-9a-f]+")
-"""Numbers of three digits and more, but no IP address: ports, process ids, rows. Reasons that differ so are one."""
+"""Matches the parts of an error that vary between operations, such as ports, process ids and row numbers.
+
+These are hexadecimal numbers, and numbers of three or more digits that are not part of an IP address. Errors
+that differ only in them count as the same reason.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Refusal(Documented):
-    """Ops that ended without an acknowledgement for one reason. outcome: ``fail``, ``info`` (unknown) or ``local``.
+    """The operations that ended without an acknowledgement for the same reason.
 
-    first_s, last_s: when the first and the last of them was sent, seconds into the load.
+    Attributes:
+        outcome: ``fail``, ``info`` (unknown) or ``local``.
+        first_s: When the first of them was sent, in seconds from the start of the workload.
+        last_s: When the last of them was sent.
     """
 
     outcome: str
@@ -72,10 +82,10 @@ def _refusal(history: History, outcome: str, reason: str, seen: list[int]) -> Re
 
 
 def _reason(error: str) -> str:
-    """Return an error as it is told: one line, with what varies from op to op left out."""
+    """Normalise an error to one line, without the parts that vary between operations."""
     line = " ".join(error.split()).partition(_LIBPQ_GUESS)[0]
     sqlstate, colon, message = line.partition(": ")
-    if colon and len(sqlstate) == 5:  # a SQLSTATE has digits that say something
+    if colon and len(sqlstate) == 5:  # keep the digits of a SQLSTATE
         return f"{sqlstate}: {_VARYING.sub('…', message)}"[:CHARS_MAX]
     return (
         _VARYING.sub("…", line).replace(_LOOPBACK, "connection failed")[:CHARS_MAX] or "no reason was given"

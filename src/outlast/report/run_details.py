@@ -49,7 +49,7 @@ def fault_line(fault: FaultReport) -> str:
 
 
 def operator_lines(run: RunReport) -> list[str]:
-    """Return what Outlast itself did for the cluster, which the verdict alone would hide."""
+    """Return lines about Outlast's own operator actions, which the verdict alone would not reveal."""
     lines = [f"at {one.at_s:.1f} s, {one.summary}" for one in run.operator.actions]
     return lines + [f"turned off: {', '.join(run.operator.off)}"] * bool(run.operator.off)
 

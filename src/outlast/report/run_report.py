@@ -1,6 +1,7 @@
-"""A run as reports show it: one typed value, from which the terminal, pages, JUnit and JSON are made.
+"""The report of a run: one typed value, from which the terminal output, HTML, JUnit and JSON are all produced.
 
-``to_document`` is the one place where a run becomes the JSON that ``drill --json`` prints (docs/reference/json.md).
+``to_document`` is the only place that converts a run to the JSON of ``drill --json``
+(docs/reference/json.md).
 """
 
 from __future__ import annotations
@@ -51,9 +52,13 @@ _SLOW_HEALING_S: Final = 0.5
 
 @dataclass(frozen=True, slots=True)
 class OpCounts(Documented):
-    """How many operations ended how. local: of those of unknown outcome, committed on the primary alone.
+    """The number of operations with each outcome.
 
-    ok_writes: the writes among those that were acknowledged. probes: Outlast's own among those that were invoked.
+    Attributes:
+        info: The operations with an unknown outcome, including ``local``.
+        local: The operations that were committed only on the primary.
+        ok_writes: The writes among the acknowledged operations.
+        probes: Outlast's own probes among the invoked operations.
     """
 
     invoked: int
@@ -67,7 +72,7 @@ class OpCounts(Documented):
 
 @dataclass(frozen=True, slots=True)
 class OutagePhases(Documented):
-    """An outage taken apart, seconds; None where it could not be told."""
+    """The phases of an outage, in seconds. A phase is None if it could not be determined."""
 
     detect_s: Number | None = None
     promote_s: Number | None = None
@@ -76,7 +81,7 @@ class OutagePhases(Documented):
 
 @dataclass(frozen=True, slots=True)
 class ModelOutage(Documented):
-    """The longest outage that a system's own settings allow, seconds, and how it is made up."""
+    """The longest outage that a system's settings allow, in seconds, and how that figure was calculated."""
 
     outage_s: Number | None
     reason: str | None
@@ -84,9 +89,13 @@ class ModelOutage(Documented):
 
 @dataclass(frozen=True, slots=True)
 class FaultReport:
-    """One injection. Times in seconds from the start of the load; healed_s: None when it never was.
+    """One injected fault. Times are in seconds from the start of the workload.
 
-    start_s, end_s: when it really began and ended, as opposed to when its injection and its healing had returned.
+    Attributes:
+        at_s: When the injection call returned.
+        healed_s: When the healing call returned, or None if the fault was never healed.
+        start_s: When the fault actually began.
+        end_s: When the fault actually ended, or None if it did not.
     """
 
     fault: str
@@ -107,7 +116,7 @@ class FaultReport:
 
     @property
     def when(self) -> str:
-        """When it held, in words."""
+        """The period in which the fault was active, as text."""
         if self.start_s is None:
             return span(self.at_s, self.healed_s)
         held = span(self.start_s, self.end_s)
@@ -121,7 +130,6 @@ class FaultReport:
         return ending_note(self.ending, self.ending_evidence)
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
         return document_of(
             self,
             "fault targets params planned_s at_s healed_s effective evidence means permanent start_s "
@@ -132,9 +140,12 @@ class FaultReport:
 
 @dataclass(frozen=True, slots=True)
 class Expectation:
-    """What a suite expected of a run, and what came of that.
+    """The result that a suite expected of a run, and whether the run met it.
 
-    outcome: in words. expected: as it is printed. run: its own verdict and checks, where others stand for them.
+    Attributes:
+        outcome: A description of how the run compared with the expectation.
+        expected: The expectation in its JSON form.
+        run: The run's own verdict and checks, if the suite replaced them with a check of the expectation.
     """
 
     outcome: str
@@ -142,7 +153,7 @@ class Expectation:
     run: tuple[Verdict, tuple[CheckResult, ...]] | None = None
 
     def to_document(self) -> dict[str, JSON]:
-        """Return the fields that it adds to its run's."""
+        """Return the fields that are added to the run's JSON."""
         if self.run is None:
             return document_of(self, "outcome expected")
         return document_of(self, run={"verdict": self.run[0], "checks": self.run[1]})
@@ -150,12 +161,17 @@ class Expectation:
 
 @dataclass(frozen=True, slots=True)
 class RunReport:
-    """One run. Figures are None where no check measured them. store: its folder.
+    """The report of one run. A figure is None if no check measured it.
 
-    refused: why ops were not acknowledged. soak: the figures of a soak, None of any other run.
-    lateness: how late the tool was itself, None where that was not
-    noted. expectation: of a suite's member, where there is one. picture: lines for a terminal.
-    transitions: see report/transitions.py. differences: from the programs' defaults, None where not recorded.
+    Attributes:
+        store: The directory in which the run is stored.
+        refused: Why operations were not acknowledged.
+        soak: The figures of a soak test, or None for any other run.
+        lateness: The figures on overload and on Outlast's own delays, or None if they were not recorded.
+        expectation: The result that a suite expected of this run, or None.
+        picture: The lines of the plain-text chart for a terminal.
+        transitions: The observed changes of role and state. See report/transitions.py.
+        differences: The settings that differ from the programs' defaults, or None if they were not recorded.
     """
 
     drill: str
@@ -193,7 +209,7 @@ class RunReport:
     two_primaries: tuple[TwoPrimaries, ...] = ()
     differences: tuple[SettingDifference, ...] | None = None
     fast_forward: bool = False
-    """Whether the detection of a powered-off node was skipped, so that outage and availability are too good."""
+    """Whether the detection of a powered-off node was skipped, which makes downtime and availability optimistic."""
     load_end: LoadEnd | None = None
     logs: ClusterLogs | None = None
     lab_differences: tuple[LabDifference, ...] = ()
@@ -202,12 +218,12 @@ class RunReport:
     """The longest time in which a new connection through the route could not commit."""
     connections: ConnectionCounts | None = None
     acked_lost_direct: Number | None = None
-    """The part of acked_lost that clients wrote which are pinned to a node."""
+    """The part of ``acked_lost`` that was written by clients pinned to a node."""
     program: ProgramReport | None = None
 
     @property
     def downtime_s(self) -> Number | None:
-        """The downtime that was held to the limit: ``outage_s``, or ``connect_outage_s`` if that was worse."""
+        """The downtime that was checked against the limit: ``outage_s``, or ``connect_outage_s`` if worse."""
         own = self.expectation.run[1] if self.expectation and self.expectation.run else self.checks
         return self.connect_outage_s if any(map(_is_about_connections, own)) else self.outage_s
 
@@ -232,7 +248,7 @@ class RunReport:
 
     @property
     def fast_forward_note(self) -> str:
-        """What a reader must know about a fast-forwarded run; "" for any other."""
+        """A warning that lists what was not checked because of fast-forward, or "" for any other run."""
         if not self.fast_forward:
             return ""
         unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)
@@ -240,11 +256,11 @@ class RunReport:
         return f"Fast-forward: detection was skipped, so these were not checked: {', '.join(names)}"
 
     def check(self, name: str) -> CheckResult | None:
-        """Return a check's result, None when there was no such check."""
+        """Return a check's result, or None if the run had no such check."""
         return next((check for check in self.checks if check.name == name), None)
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as ``outlast drill --json`` prints it."""
+        """Return the document that ``outlast drill --json`` prints."""
         document = document_of(
             self,
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "

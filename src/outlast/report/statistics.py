@@ -1,7 +1,8 @@
-"""What runs that differ by chance say: rates, quantiles and differences, each with how sure it is.
+"""Statistics for repeated runs: failure rates, quantiles and comparisons, each with its uncertainty.
 
-Small and exact, so that no report needs scipy. Everything is at CONFIDENCE; how many more runs would decide counts on
-differences as large as those seen, found with a probability of POWER.
+The methods are implemented here so that reports do not need scipy. All intervals and tests use the level
+``CONFIDENCE``. An estimate of how many more runs are needed assumes that the true difference equals the
+observed one, and aims to detect it with the probability ``POWER``.
 """
 
 from __future__ import annotations
@@ -22,12 +23,12 @@ SHUFFLES: Final = 2000
 _Z: Final = NormalDist().inv_cdf((1 + CONFIDENCE) / 2)
 _Z_POWER: Final = NormalDist().inv_cdf(POWER)
 _TIE: Final = 1 + 1e-9
-"""Probabilities that differ by less than this factor are the same but for rounding."""
+"""Probabilities that differ by less than this factor are treated as equal, to allow for rounding errors."""
 
 
 @dataclass(frozen=True, slots=True)
 class Quantile:
-    """A quantile of some values, and the interval that holds the true one."""
+    """A quantile of a sample, with its confidence interval."""
 
     value: float
     low: float
@@ -36,10 +37,12 @@ class Quantile:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Whether two groups of runs differ. p: how often chance alone makes a difference like this one.
+    """The result of testing whether two groups of runs differ.
 
-    more_runs: of each group, beyond the larger, that would probably decide; 0 when it is decided, None when no
-    difference was seen that more runs could confirm.
+    Attributes:
+        p: The p-value, which is the probability that chance alone causes a difference at least this large.
+        more_runs: How many more runs than the larger group has each group would probably need to confirm the
+            difference. It is 0 if the difference is already significant, and None if none was observed.
     """
 
     p: float
@@ -47,14 +50,16 @@ class Comparison:
 
     @property
     def is_shown(self) -> bool:
-        """Whether chance alone is no explanation."""
+        """Whether the difference is statistically significant."""
         return self.p <= 1 - CONFIDENCE
 
 
 def wilson(count: int, total: int) -> tuple[float, float]:
-    """Return the interval in which a rate lies, also when all or none were counted; (0, 1) of nothing.
+    """Return the Wilson confidence interval of the proportion ``count / total``, or (0, 1) if ``total`` is 0.
 
-    With the correction for continuity: without it the interval misses rates near 0 and 1 in up to one case of ten.
+    The interval is also valid if ``count`` is 0 or equals ``total``. It includes the continuity correction,
+    without which it misses rates near 0 and 1 in up to one case in ten.
+
     Source: Wilson, JASA 22 (1927); Newcombe, Statistics in Medicine 17 (1998), method 4.
     """
     if total == 0:
@@ -68,9 +73,10 @@ def wilson(count: int, total: int) -> tuple[float, float]:
 
 
 def quantiles(values: Sequence[float], shares: Sequence[float]) -> list[Quantile]:
-    """Return the quantiles of at least one value, with their intervals by the bootstrap. O(RESAMPLES · values).
+    """Return quantiles of a non-empty sample, with bootstrap confidence intervals. O(RESAMPLES · values).
 
-    The resamples are drawn from a fixed seed: the same values always have the same intervals.
+    The resampling uses a fixed seed, so the same values always give the same intervals.
+
     Source: Efron, Annals of Statistics 7 (1979), percentile intervals.
     """
     seen = np.asarray(values, np.float64)
@@ -85,7 +91,7 @@ def quantiles(values: Sequence[float], shares: Sequence[float]) -> list[Quantile
 
 
 def median_interval(values: Sequence[float]) -> tuple[float, float] | None:
-    """Return the interval that holds the true median, whatever the distribution; fewer than six values give none.
+    """Return a distribution-free confidence interval for the median, or None for fewer than six values.
 
     Source: Thompson, Annals of Mathematical Statistics 7 (1936), by order statistics.
     """
@@ -96,9 +102,9 @@ def median_interval(values: Sequence[float]) -> tuple[float, float] | None:
 
 
 def compare_rates(count: int, total: int, other: int, other_total: int) -> Comparison:
-    """Return whether two rates differ. O(count + other).
+    """Test whether two rates differ, with Fisher's exact test. O(count + other).
 
-    Source: Fisher's exact test; how many runs: Casagrande, Pike and Smith, Biometrics 34 (1978).
+    Source for the number of runs needed: Casagrande, Pike and Smith, Biometrics 34 (1978).
     """
     both, everyone = count + other, total + other_total
     ways = [
@@ -120,9 +126,11 @@ def compare_rates(count: int, total: int, other: int, other_total: int) -> Compa
 
 
 def compare_values(values: Sequence[float], others: Sequence[float]) -> Comparison:
-    """Return whether the values of one group tend to be larger than those of another. O(SHUFFLES · values).
+    """Test whether the values in one group tend to be larger or smaller than in another. O(SHUFFLES · values).
 
-    Source: the rank-sum test of Wilcoxon, Mann and Whitney, by shuffling; how many runs: Noether, JASA 82 (1987).
+    This is the rank-sum test of Wilcoxon, Mann and Whitney, with a p-value from random permutations.
+
+    Source for the number of runs needed: Noether, JASA 82 (1987).
     """
     if not values or not others:
         return Comparison(1.0, None)
@@ -135,14 +143,14 @@ def compare_values(values: Sequence[float], others: Sequence[float]) -> Comparis
     random = np.random.default_rng(0)
     sums = np.array([random.permutation(ranks)[:size].sum() for _ in range(SHUFFLES)])
     p = (1 + int(np.count_nonzero(np.abs(sums - middle) >= apart - 1e-9))) / (1 + SHUFFLES)
-    share = apart / (size * len(others))  # of pairs, beyond the half of them that chance would give
+    share = apart / (size * len(others))  # the effect size: |P(value > other) - 1/2|
     if share == 0:
         return Comparison(p, None)
     return _decided(p, (_Z + _Z_POWER) ** 2 / (6 * share**2), size, len(others))
 
 
 def _decided(p: float, needed: float, *totals: int) -> Comparison:
-    """Return a difference with the runs that it lacks; one that is not shown lacks at least one."""
+    """Return a comparison with the number of additional runs needed, which is at least 1 unless it is significant."""
     more = max(1, math.ceil(needed) - max(totals))
     return Comparison(p, 0 if p <= 1 - CONFIDENCE else more)
 

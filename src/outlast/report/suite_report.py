@@ -1,4 +1,4 @@
-"""A suite as reports show it: its members, each a run, a check in code, or what was skipped."""
+"""The report of a suite. Each of its tests is a drill's run, a check written in code, or a skipped test."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ SKIPPED = "skipped"
 
 @dataclass(frozen=True, slots=True)
 class CodeCheckReport:
-    """A check that is code, or a run that failed before it had a history: findings without a recorded load.
+    """Findings without a recorded workload: a check written in code, or a run that failed before it had a history.
 
-    store: its folder, "" for a check that passed.
+    Attributes:
+        store: The directory in which it is stored, or "" for a check that passed.
     """
 
     drill: str
@@ -41,7 +42,7 @@ class CodeCheckReport:
     lab_differences: tuple[LabDifference, ...] = ()
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it in the shape of a run's document, as far as that goes."""
+        """Return JSON in the shape of a run's document, with null for the figures that need a workload."""
         return document_of(
             self,
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "
@@ -54,24 +55,28 @@ class CodeCheckReport:
 
 @dataclass(frozen=True, slots=True)
 class SkippedReport:
-    """A member that could not run here. reason: in a sentence."""
+    """A test that could not run here, with the reason."""
 
     drill: str
     title: str
     reason: str
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
         return {"drill": self.drill, "title": self.title, "verdict": SKIPPED, "reason": self.reason}
 
 
 MemberReport = RunReport | CodeCheckReport | SkippedReport
-"""What came of a member of a suite."""
+"""The result of one test of a suite."""
 
 
 @dataclass(frozen=True, slots=True)
 class SuiteReport:
-    """A suite that has ended. ended: why it ended early, None when it did not. duration_s: seconds."""
+    """The report of a finished suite.
+
+    Attributes:
+        ended: Why the suite ended early, or None if it did not.
+        members: The results of its tests.
+    """
 
     suite: str
     title: str
@@ -86,17 +91,17 @@ class SuiteReport:
 
     @property
     def skipped(self) -> int:
-        """How many members could not run."""
+        """The number of tests that could not run."""
         return sum(isinstance(member, SkippedReport) for member in self.members)
 
     @property
     def ran(self) -> int:
-        """How many members ran."""
+        """The number of tests that ran."""
         return len(self.members) - self.skipped
 
     @property
     def version_lines(self) -> tuple[str, ...]:
-        """Which PostgreSQL versions ran, after a warning for each that was not the wanted one."""
+        """A warning for each unexpected PostgreSQL version, followed by a line that lists the versions that ran."""
         ran = [member.postgresql for member in self.members if not isinstance(member, SkippedReport)]
         return version_lines((version.ran, version.warning) for version in ran)
 
@@ -107,7 +112,7 @@ class SuiteReport:
         return tuple(dict.fromkeys(one for member in ran for one in member.lab_differences))
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as ``outlast suite --json`` prints it."""
+        """Return the document that ``outlast suite --json`` prints."""
         return document_of(
             self,
             "suite title system verdict version_lines ended seed replay started duration_s ran skipped "

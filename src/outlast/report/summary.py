@@ -35,14 +35,14 @@ _LATE_OUTAGE_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Statement:
-    """One of the three main figures.
+    """One of a run's main figures.
 
     Attributes:
         label: For example ``Data loss (RPO)``.
         value: For example ``2,410 writes``, ``none`` or ``not measured``.
-        detail: What explains the value, or "".
-        limit: For example ``at most 30 s``; "" if the value was not checked against a limit.
-        verdict: That of its check; None if the value was not checked.
+        detail: An explanation of the value, or "".
+        limit: For example ``at most 30 s``, or "" if the value was not checked against a limit.
+        verdict: The verdict of its check, or None if the value was not checked.
     """
 
     label: str
@@ -53,7 +53,6 @@ class Statement:
 
     @property
     def is_measured(self) -> bool:
-        """Whether the run has a figure for it."""
         return self.value != NOT_MEASURED
 
     @property
@@ -69,9 +68,9 @@ class Explanation:
 
     Attributes:
         checks: The names of the checks that have this cause.
-        cause: Complete sentences. If the cause was not identified, they say so and say where to look.
+        cause: The cause in complete sentences or, if it was not identified, advice on where to look for it.
         lines: The log lines that prove the cause or, if it was not identified, the first warnings and errors.
-        suggestions: The most promising first.
+        suggestions: The changes to try, the most promising first.
     """
 
     checks: tuple[str, ...]
@@ -83,13 +82,13 @@ class Explanation:
 
 @dataclass(frozen=True, slots=True)
 class RunSummary:
-    """What a reader needs first.
+    """The main results of a run, which reports show first.
 
     Attributes:
         headline: The result in one sentence.
         other_problems: The checks that did not pass and that neither the headline nor a statement covers.
-        explanations: One for each distinct cause, that of the headline first. Empty if every check passed.
-        new_connections: How they fared. Their verdict is part of the downtime's.
+        explanations: One for each distinct cause, starting with the headline's. Empty if every check passed.
+        new_connections: The results of the connection probe. Its verdict is part of the verdict on downtime.
     """
 
     verdict: Verdict
@@ -108,7 +107,6 @@ class RunSummary:
 
 
 def summarize(run: RunReport) -> RunSummary:
-    """Return the summary of a run."""
     # In a suite, a check of the expectation may replace the run's own checks. The figures are still the run's.
     own = run.expectation.run[1] if run.expectation and run.expectation.run else run.checks
     by_name = {check.name: check for check in own}
@@ -294,9 +292,10 @@ def _new_connections(run: RunReport) -> Statement:
 
 
 def was_detected_before_outage(run: RunReport, start_s: float, detect_s: float | None) -> bool:
-    """Return whether clients were still served while the failure was being detected.
+    """Return whether clients were still being served while the failure was being detected.
 
-    The phases of such an outage mislead: they start with the outage, so detection seems to have taken no time.
+    The phases of such an outage are misleading. They are measured from the start of the outage, so detection
+    appears to have taken no time.
     """
     begun = (fault.at_s if fault.start_s is None else fault.start_s for fault in run.faults)
     fault_s = max((at_s for at_s in begun if at_s < start_s + _INSTANT_DETECTION_S), default=start_s)
@@ -363,7 +362,7 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
 
 
 def _once(text: str, printed: list[str], label: str) -> str:
-    """Return a text that refers to the sentences in ``printed`` instead of repeating them, and add its own to them."""
+    """Replace the sentences that are already in ``printed`` with a reference, and add the others to ``printed``."""
     sentences = dict.fromkeys(re.split(r"(?<=\.) ", text) if text else ())
     new = [sentence for sentence in sentences if sentence.lower() not in printed]
     printed.extend(part.lower() for sentence in new for part in (sentence, sentence.rpartition(": ")[2]))

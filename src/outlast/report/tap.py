@@ -10,7 +10,7 @@ from outlast.report.suite_report import CodeCheckReport
 
 
 def tap(runs: Sequence[RunReport | CodeCheckReport]) -> str:
-    """Return runs as one TAP stream. Only ``pass`` is ok: what proves nothing must not look green."""
+    """Return runs as one TAP stream. Unknown and invalid checks are ``not ok``, so that they do not look green."""
     points = [(run, check) for run in runs for check in run.checks]
     lines = ["TAP version 13", f"1..{len(points)}"]
     for number, (run, check) in enumerate(points, start=1):

@@ -1,7 +1,7 @@
-"""A run on a terminal: the short verdict, the full report, and a suite's line for each test.
+"""Prints runs on a terminal: the short verdict, the full report, and a suite's line for each test.
 
-Everything is made from the report alone, so a stored run prints as it did when it ran. Colour only repeats what the
-words say.
+The output is produced from the report alone, so a stored run prints the same as when it ran. Colour never
+carries information that the text does not.
 """
 
 from __future__ import annotations
@@ -35,12 +35,10 @@ _PROBLEM_LABELS: Final = {
 
 
 def print_verdict(console: Console, run: RunReport, reference: str = "") -> None:
-    """Print the short verdict of a run. Every check that did not pass is in it.
+    """Print the short verdict of a run, which includes every check that did not pass.
 
     Args:
-        console: Where to print.
-        run: The run.
-        reference: What ``outlast report`` needs to find the run; its directory by default.
+        reference: The argument with which ``outlast report`` finds the run. The default is its directory.
     """
     out, summary = Lines(console), summarize(run)
     _overview(out, run, summary)
@@ -105,7 +103,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
     if member.verdict is not Verdict.PASS:
         for check in member.checks:
             if check.verdict is not Verdict.PASS:
-                # Only a run has a full report that the evidence can be left to.
+                # A run's evidence is in its full report. A check in code has none, so print it here.
                 add_check(out, check, indent=6, evidence=run is None and check.name != DIFFERENCES_CHECK)
                 if run is None and check.cause is not None and check.cause.change is not None:
                     _suggest(out, suggestions_for(check.cause, member.replay))

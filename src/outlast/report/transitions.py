@@ -1,4 +1,4 @@
-"""The moments of a run at which a node was seen in another role or state than before."""
+"""Lists the times in a run at which a node's observed role or state changed."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ TRANSITIONS_MAX: Final = 500
 
 
 def transitions(history: History) -> tuple[dict[str, JSON], ...]:
-    """Return the first observation of each node by each source, and each that differs from the one before.
+    """Return each source's first observation of each node, and every later one that differs. O(n log n).
 
-    The keys are at_s and those of a NodeObservation: node, source, role, state. The first TRANSITIONS_MAX. O(n log n).
+    Each entry has the key ``at_s`` and these fields of ``NodeObservation``: ``node``, ``source``, ``role``
+    and ``state``. Only the first ``TRANSITIONS_MAX`` entries are returned.
     """
     last: dict[tuple[str, str], tuple[str, str]] = {}
     changes: list[dict[str, JSON]] = []

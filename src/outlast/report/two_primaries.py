@@ -1,7 +1,10 @@
-"""Periods in which two servers were primary at once, and which of them committed.
+"""Finds the periods in which two servers were primary at once, and which of them committed writes.
 
-``split_brain`` fails a run only when both acknowledge writes. A second primary that committed nothing is still worth
-knowing of: it serves stale reads, and one setting may be all that stopped it.
+The ``split_brain`` check fails a run only if both acknowledge writes. A second primary that committed nothing
+is still worth reporting: it serves stale reads, and a single setting may be all that kept it from committing.
+
+Each server's samples are divided into terms as primary, and every pair of terms is tested for overlap. The
+cost is quadratic in the number of terms, plus one pass over the operations for each overlap.
 """
 
 from __future__ import annotations
@@ -26,12 +29,15 @@ SAMPLE_GAP_MAX_NS: Final = 5 * NS_PER_S
 
 @dataclass(frozen=True, slots=True)
 class TwoPrimaries:
-    """One period, in seconds from the start of the load. Sampling makes it shorter than it really was, never longer.
+    """One period with two primaries, in seconds from the start of the workload.
+
+    Roles are sampled, so the reported period can be shorter than the real one, but never longer.
 
     Attributes:
         nodes: The two servers, the earlier primary first.
-        committed: Those that acknowledged a write sent in the period; None if the workload cannot show that.
-        synchronous: Those whose commits had to wait for a standby throughout.
+        committed: The servers that acknowledged a write sent in the period, or None if the workload cannot
+            show that.
+        synchronous: The servers whose commits had to wait for a standby throughout the period.
     """
 
     nodes: tuple[str, str]
@@ -60,7 +66,6 @@ class TwoPrimaries:
         return f"{text}; only {self.committed[0]} acknowledged writes; {why}"
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
         return document_of(self, "nodes start_s end_s committed summary")
 
 
@@ -69,8 +74,9 @@ def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:
     periods = []
     terms = sorted(_terms(history.observations), key=lambda term: term[0].at_ns)
     for first, second in itertools.combinations(terms, 2):
-        # A sample is stamped when its answer arrives, which may be late. Only the next one, which was requested after
-        # that, proves that the role still held at the stamp. So a term is certain up to its last sample but one.
+        # A sample is timestamped when its response arrives, which may be late. Only the next sample, which
+        # was requested after that, proves that the role still held at that timestamp. A term is therefore
+        # certain only up to its second-to-last sample.
         start_ns, end_ns = second[0].at_ns, min(first[-2].at_ns, second[-2].at_ns)
         if start_ns >= end_ns:
             continue
@@ -87,7 +93,7 @@ def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:
 
 
 def _terms(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
-    """Yield each unbroken series of two or more samples in which a server said that it was primary."""
+    """Yield each unbroken series of two or more samples in which a server reported that it was primary."""
     samples = sorted((seen for seen in observations if seen.source == "node"), key=lambda seen: seen.at_ns)
     open_terms: dict[str, list[NodeObservation]] = {}
     terms = []
