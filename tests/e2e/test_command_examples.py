@@ -182,8 +182,8 @@ SESSIONS = {
 SESSION_PROGRAMS = {"named-lab": ("pgbackrest", "prometheus")}
 
 ON_THE_USERS_CLUSTER = (
-    "status --dsn 'host=db1,db2 user=monitor'",
-    "attach 'host=db1,db2 user=monitor'",
+    "status --dsn 'host=db1,db2 user=monitor dbname=postgres'",
+    "attach 'host=db1,db2 user=monitor dbname=postgres'",
     "detach",
     "attach http://db1:8008 --allow switchover",
     "detach",

@@ -7,13 +7,16 @@ from typing import Final
 
 EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     "up": ("up patroni --set sync=on", "up cluster.yaml --name orders --with monitoring"),
-    "status": ("status --watch", "status --dsn 'host=db1,db2 user=monitor'"),
+    "status": ("status --watch", "status --dsn 'host=db1,db2 user=monitor dbname=postgres'"),
     "psql": ("psql -- -c 'select 1'", "psql --node pg-node-2 --superuser"),
     "exec": ("exec pg-node-1 -- df -h", "exec pg-node-2 -- ps aux"),
     "logs": ("logs -f", "logs pg-node-1"),
     "credentials": ("credentials", "credentials --lab orders --json"),
     "down": ("down", "down --all"),
-    "attach": ("attach 'host=db1,db2 user=monitor'", "attach http://db1:8008 --allow switchover"),
+    "attach": (
+        "attach 'host=db1,db2 user=monitor dbname=postgres'",
+        "attach http://db1:8008 --allow switchover",
+    ),
     "detach": ("detach", "detach --lab staging"),
     "switchover": ("switchover", "switchover --to pg-node-2"),
     "failover": ("failover", "failover --to pg-node-3"),
