@@ -113,12 +113,11 @@ SESSIONS = {
         "load command -- python my_load.py",
         "down",
     ),
-    "change-primary": (
-        "up patroni",
+    "change-primary": ("up patroni", "switchover", "failover", "down"),
+    "choose-primary": (
+        "up patroni --set sync=off",  # with sync=on, Patroni switches only to the standby that it made synchronous
         "switchover --to pg-node-2",
         "failover --to pg-node-3",
-        "switchover",
-        "failover",
         "down",
     ),
     "stop-and-start": (
@@ -245,11 +244,15 @@ def webhook_url() -> Iterator[str]:
         server.shutdown()
 
 
+def is_cluster_healthy() -> bool:
+    return bool(run_to_end("status --json").json["ready"])
+
+
 def run_example(line: str, stand_ins: dict[str, str]) -> None:
     for placeholder, stand_in in stand_ins.items():
         line = line.replace(placeholder, stand_in)
     if line.startswith(NEED_A_HEALTHY_CLUSTER):
-        until(lambda: outlast("status").code == 0, f"a healthy cluster before '{line}'", 120, poll_s=1)
+        until(is_cluster_healthy, f"a healthy cluster before {line!r}", 120, poll_s=1)
     if line.startswith(UNTIL_CTRL_C):
         with started(line) as running:
             running.wait_for(running.output, "its first output")
@@ -294,7 +297,10 @@ def test_the_examples_of_a_session_succeed(session: str, webhook_url: str) -> No
 
 
 @pytest.mark.lab
-def test_the_examples_for_an_existing_cluster_succeed(tmp_path: Path) -> None:
+def test_the_examples_for_an_existing_cluster_succeed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PGUSER", "postgres")  # Patroni's URL names no database user
     (tmp_path / "servers").mkdir()
     cluster = PlainPatroni(tmp_path / "servers", dcs={}, own={})
     ports = cluster.ports
