@@ -31,6 +31,7 @@ from outlast.run.load import is_probe_name
 
 START_TIMEOUT_S = 180.0
 EXIT_TIMEOUT_S = 90.0
+LAUNCHER_TIMEOUT_S = 2.0
 POLL_S = 0.2
 
 FAILED = 1
@@ -54,7 +55,6 @@ CHECKS_THAT_WRITE = (
 class RunningCommand:
     """A command in a process group of its own, as a shell starts it."""
 
-    line: str
     process: subprocess.Popen[bytes]
     output_file: Path
 
@@ -90,7 +90,7 @@ def started(line: str) -> Iterator[RunningCommand]:
             stderr=output,
             start_new_session=True,
         )
-        running = RunningCommand(line, process, Path(output.name))
+        running = RunningCommand(process, Path(output.name))
         try:
             yield running
         except BaseException as error:  # pytest's timeout is not an Exception
@@ -119,7 +119,7 @@ def run_to_first_write(line: str) -> None:
         running.wait_for(has_written, "its first acknowledged write")
         running.interrupt([FAILED if line.startswith(FAIL_WHEN_INTERRUPTED) else INTERRUPTED])
         if earlier_labs:
-            assert lookup.labs() == earlier_labs
+            assert lookup.labs() == earlier_labs, f"the labs are now {lookup.labs()}, not {earlier_labs}"
         else:
             assert_nothing_left()
 
@@ -139,8 +139,16 @@ def write_a_row() -> None:
 
 
 def assert_nothing_left() -> None:
-    assert lookup.labs() == ()
-    assert traces(state_folder()) == []
+    """Check that no lab, process or mount remains.
+
+    If Ctrl-C arrives while a lab is being launched, its launcher ends by itself just after the command.
+    """
+    assert lookup.labs() == (), f"labs were left behind: {lookup.labs()}"
+    try:
+        until(lambda: not traces(state_folder()), "the last process to end", LAUNCHER_TIMEOUT_S, POLL_S)
+    except AssertionError as error:
+        error.add_note(f"left behind: {traces(state_folder())}")
+        raise
 
 
 @contextmanager
