@@ -64,7 +64,7 @@ def test_a_short_command_succeeds(line: str) -> None:
                 "doctor --lab pg_auto_failover",
                 "restart",
                 "reseed postgres-replica2",
-                "switchover",
+                "switchover",  # at once: the monitor must be ready for it when reseed returns
             ],
             id="pg_auto_failover",
             marks=needs("pg_autoctl"),

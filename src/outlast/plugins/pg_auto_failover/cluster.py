@@ -258,6 +258,18 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await self.wait_until_streaming(node.name)
         await keeper.set_time_outs(self.spec, host)
         await self.set_sync()  # the monitor raises it by itself when a second standby joins
+        await self._wait_until_settings_applied()
+
+    async def _wait_until_settings_applied(self) -> None:
+        """Wait until the primary has left ``apply_settings``. The monitor refuses a switchover in that state."""
+
+        async def unmet() -> str:
+            for row in await self.rows() or ():
+                if "apply_settings" in (row.state, row.assigned):
+                    return f"{row.name} is in state {row.state}, and is assigned {row.assigned}"
+            return ""
+
+        await wait_for(unmet, SETTINGS_TIMEOUT_S, "the primary to apply its replication settings")
 
     async def _drop(self, node: str) -> int | None:
         """Stop pg_autoctl on a node and have the monitor forget the node; returns the id it had there."""
