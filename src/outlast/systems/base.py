@@ -102,8 +102,8 @@ class ClusterView:
     paused: bool = False
 
     def node(self, name: str) -> NodeView:
-        """Return the node with this name. Raises StopIteration if there is none."""
-        return next(node for node in self.nodes if node.name == name)
+        """Return the node with this name. Raises KeyError if there is none."""
+        return {node.name: node for node in self.nodes}[name]
 
     @property
     def primaries(self) -> tuple[str, ...]:
