@@ -1,4 +1,4 @@
-"""PostgreSQL streaming replication without a manager: Outlast does what an operator would."""
+"""PostgreSQL streaming replication without a cluster manager. Outlast simulates the human operator."""
 
 from outlast.registry import Plugin
 

@@ -1,4 +1,4 @@
-"""What ``outlast assess`` adds for a cluster without a manager, where Outlast plays the operator."""
+"""The failures and remedies of ``outlast assess`` for a cluster without a manager."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from outlast.plugins.postgres.remedies import RemedyCatalog
 
 
 class StreamingFailures(FailureCatalog):
-    """The standard failures, whose recovery times are those of Outlast's operator."""
+    """The standard failures. Their recovery times are those of the simulated operator."""
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add the time that a real operator needs."""
+        """Yield the untested items, starting with the response time of a human operator."""
         yield UntestedItem(
             "Operator response time",
             "this cluster has no automatic failover; Outlast promotes a standby within seconds, so add your own "
@@ -23,10 +23,10 @@ class StreamingFailures(FailureCatalog):
 
 
 class StreamingRemedies(RemedyCatalog):
-    """PostgreSQL's own settings."""
+    """The remedies that consist of PostgreSQL's own settings."""
 
     def advice(self) -> str:
-        """Say that no setting makes a failover faster."""
+        """Return the general advice. If there is none and failover is slow or absent, recommend a cluster manager."""
         is_slow = self.symptom.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
         manager = (
             "Without a cluster manager, failover time depends on how fast an operator responds. Use a cluster "

@@ -1,4 +1,4 @@
-"""A running cluster of plain streaming replication, with nobody in charge but an operator."""
+"""A running streaming replication cluster that has no cluster manager."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from outlast.systems.credentials import Credentials
 
 
 class StreamingCluster(ReplicationCluster):
-    """Servers that stream, whose primary is moved when a person asks for it, or by the operator of a drill."""
+    """A cluster whose primary changes only at the user's request, or when a drill's simulated operator fails over."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         super().__init__(lab, spec, credentials, lab.folder)
         self.model = settings.outage_model(spec)
 
     async def switchover(self, target: str | None) -> str:
-        """Stop the primary in order, have target take over with all it wrote, and return the new primary."""
+        """Shut the primary down cleanly, promote ``target`` once it has all WAL, and return the new primary."""
         return await failover.switchover(self, target)
 
     async def failover(self, target: str | None) -> str:
-        """Fence the primary, have target (None: the standby that holds most) take over; returns it."""
+        """Fence the primary, promote ``target`` (by default the best standby), and return the new primary."""
         return await failover.failover(self, target, comes_back=True)
 
     async def operate(self, say: Progress) -> None:
-        """Be the operator until cancelled: look at the cluster, and act when its primary is lost."""
+        """Run the simulated operator until cancelled. It probes the cluster and fails over if the primary is lost."""
         await Operator(self, say).watch()

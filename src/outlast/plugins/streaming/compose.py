@@ -1,4 +1,4 @@
-"""A primary and its standbys as containers."""
+"""Exports a primary and its standbys as Docker Compose services."""
 
 from __future__ import annotations
 
@@ -29,7 +29,11 @@ PASSWORDS: Final = {**SUPERUSER_PASSWORD, REPLICATOR: "REPLICATION_PASSWORD"}
 
 
 def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
-    """Return what the cluster brings. roles: passwords of the database's own roles."""
+    """Return the cluster's containers and configuration files.
+
+    Args:
+        roles: Maps further database roles to the variables that hold their passwords.
+    """
     passwords = {**PASSWORDS, **roles}
     names = [node.name for node in spec.nodes]
     first = spec.primary().name
@@ -58,7 +62,10 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
 
 
 def _synchronous(spec: ClusterSpec) -> dict[str, str]:
-    """Return the parameter that all servers share. It lists the primary too, for when that is a standby."""
+    """Return the ``synchronous_standby_names`` that all servers share, or nothing if replication is asynchronous.
+
+    The list includes the initial primary, because it may become a standby.
+    """
     first = spec.primary().name
     standbys = eligible(spec, first)
     if spec.sync == "off" or not standbys:

@@ -1,6 +1,7 @@
-"""Reads containers of PostgreSQL that no manager runs: which of them replicate, and from which.
+"""Imports PostgreSQL containers that have no cluster manager, and works out which one replicates from which.
 
-Source: documentation of the images postgres, bitnami/postgresql, sameersbn/postgresql and crunchy-postgres.
+Source: the documentation of the images postgres, bitnami/postgresql, sameersbn/postgresql and
+crunchy-postgres.
 """
 
 from __future__ import annotations
@@ -54,18 +55,18 @@ class StreamingContainers:
     )
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole:
-        """Return a node of the cluster that is named after the server at the top of its replication chain."""
+        """Classify the container as a node, in a cluster named after the server at the top of its replication chain."""
         chain = [container]
         while (link := _link(chain[-1], project)) and link.upstream and link.upstream not in chain:
             chain.append(link.upstream)
-        if link and link.upstream:  # the same script is on both, and decides at run time
+        if link and link.upstream:  # a cycle: the servers share a script that picks their roles at run time
             return ContainerRole(
                 3, link.at, cluster=min(chain[chain.index(link.upstream) :], key=project.index).name
             )
         return ContainerRole(3, container.at, cluster=chain[-1].name + (" (standby)" if link else ""))
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Take the roles and the primary's parameters."""
+        """Add the nodes' roles and the primary's parameters to the draft."""
         project = [*cluster.nodes, *(other for others in cluster.others.values() for other in others)]
         links = {container: _link(container, project) for container in cluster.nodes}
         primary = next((container for container, link in links.items() if link is None), cluster.primary)
@@ -125,7 +126,11 @@ class StreamingContainers:
 
 
 def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication: bool) -> None:
-    """Assume that there is no manager, unless a server uses a store for elections or its Dockerfile may hide one."""
+    """Assume that there is no cluster manager, or record that the manager is unknown.
+
+    It is unknown if a server refers to etcd, Consul or ZooKeeper, or if the containers show no replication
+    and a Dockerfile that was not found may install a manager.
+    """
     stores = [store for kind in ("etcd", "consul", "zookeeper") for store in cluster.others.get(kind, ())]
     for container in cluster.nodes:
         for value in container.env.values():
@@ -159,14 +164,17 @@ def _is_server(container: Container) -> bool:
 
 
 def _possible_hosts(copy: re.Match[str]) -> str:
-    """Return every value that a script gives to the variable from which a copy takes its host."""
+    """Return ``host=VALUE`` for each value that a script assigns to the host variable of a replication command."""
     names = re.findall(r"""(?:-h\s*|host[= ])["']?\$\{?(\w+)""", copy[0])
     values = [value for name in names for value in re.findall(rf"""\b{name}=["']?([\w.-]+)""", copy.string)]
     return " ".join(f"host={value}" for value in values)
 
 
 def _inline_copy(container: Container, others: Sequence[Container]) -> _Link | None:
-    """Return the link of a server named like a primary whose own command clones one that it waits for."""
+    """Return the link of a standby that is named like a primary, or None.
+
+    Its own command must clone a server that is in its ``depends_on`` and that does not clone another itself.
+    """
     waits_for = [other for other in others if other.name in as_mapping(container.service.get("depends_on"))]
     for found in container.find_all(_COPY) if waits_for else ():
         hosts = " ".join(re.findall(r"(?:-h\s*|host[= ])\S+", found.match[0]))
@@ -225,12 +233,12 @@ def _direct_link(container: Container, project: Sequence[Container]) -> _Link | 
         return None
     followers = [other for other in others if _PRIMARY_NAME.search(other.name)]
     if not signs and any(_inline_copy(other, [container]) for other in followers):
-        return None  # the two have changed roles, but not names
+        return None  # the two servers have swapped roles but kept their names
     return _Link(_likely_primary(container, others), signs[0] if signs else container.at, is_guess=not signs)
 
 
 def _first_server_named(container: Container, project: Sequence[Container]) -> Container | None:
-    """Return the first server in the arguments and variables from which a script may take its primary."""
+    """Return the first server that the container's arguments or host variables name. It is the likely primary."""
     words = [word for part in container.own_command for word in part.text.split()]
     words += [value for key, value in container.env.items() if "HOST" in key and key != "HOSTNAME"]
     servers = [other for other in project if other.keeps_data]
@@ -238,7 +246,7 @@ def _first_server_named(container: Container, project: Sequence[Container]) -> C
 
 
 def _likely_primary(standby: Container, others: Sequence[Container]) -> Container | None:
-    """Return the one server that a standby depends on, or whose name or image makes it the primary."""
+    """Guess a standby's primary from ``depends_on``, names and images. Return None if there is no unique match."""
     alike = [
         other
         for other in others

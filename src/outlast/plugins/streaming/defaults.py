@@ -9,7 +9,7 @@ from outlast.systems.defaults import RenderedSettings
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
-    """Return the settings of the servers, as on the first primary."""
+    """Return the server settings as they are rendered for the initial primary."""
     node = spec.primary()
     parameters = settings.parameters(spec, node, settings.eligible(spec, node.name))
     return [rendered_node(spec, parameters, major)]

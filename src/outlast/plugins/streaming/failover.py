@@ -1,8 +1,15 @@
-"""How an operator moves the primary: fence the old one, choose, write it down, promote, re-point the others.
+"""Failover and switchover, as an operator would perform them.
 
-    fenced ─▶ chosen ─▶ recorded ─▶ promoted ─▶ others re-pointed ─▶ old one back as a standby
+The steps are:
 
-Never two writable nodes: the next step is taken only when the one before has been seen to hold.
+1. Fence the old primary, or shut it down cleanly in a switchover.
+2. Choose a standby.
+3. Write it to the leadership record.
+4. Promote it.
+5. Point the other standbys at it.
+6. Bring the old primary back as a standby.
+
+Each step starts only after the previous one has completed, so two nodes are never writable at the same time.
 """
 
 from __future__ import annotations
@@ -36,11 +43,18 @@ _RECEIVED: Final = f"SELECT ({HELD_LSN})::text, {HELD_TIMELINE} WHERE pg_is_in_r
 async def failover(
     cluster: ReplicationCluster, target: str | None, *, comes_back: bool, seen: Record | None = None
 ) -> str:
-    """Fence the recorded primary and promote target, by default the standby of the highest priority; returns it.
+    """Fence the recorded primary, promote a standby, and return the new primary.
 
-    comes_back: whether the old primary is made a standby at once, where its host is on. seen: the record on which this
-    was decided; somebody who has moved the primary since then has done the work, and nothing more is done. Raises
-    ClusterError when no choice is safe; then nobody leads, because the old primary has been fenced.
+    Args:
+        target: The standby to promote. The default is the one with the highest priority, which first fetches
+            any WAL that it lacks from the most advanced standby.
+        comes_back: Whether to restart the old primary as a standby at once, if its host is powered on.
+        seen: The record on which the caller based its decision. If the record has changed since, this
+            function only returns the current primary.
+
+    Raises:
+        ClusterError: No standby is safe to promote. If that becomes clear only after fencing, the cluster is
+            left without a primary.
     """
     async with cluster.leadership.held():
         record = cluster.leadership.read()
@@ -54,7 +68,7 @@ async def failover(
         choose(caught_up, record.waits_for, list(candidates), target)  # refuse before fencing
         with accepted():
             await fence(cluster, record.primary)
-            # What the old primary still sent before its end has arrived; nothing more can.
+            # Measure again: the old primary's last WAL has now arrived, and no more can follow.
             standbys = await _held(cluster, list(standbys))
             if target is None and (behind := needs_catch_up(standbys, candidates)):
                 await _catch_up(cluster, *behind, standbys[behind[1]])
@@ -67,9 +81,11 @@ async def failover(
 
 
 async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
-    """Stop the primary in order and promote target once it holds all of it; returns it.
+    """Shut the primary down cleanly, promote ``target`` once it has all WAL, and return the new primary.
 
-    Raises ClusterError when target does not get all of it in time; the old primary then leads again.
+    Raises:
+        ClusterError: The switchover cannot start, or the target does not receive all WAL in time. In the
+            second case, the old primary is restarted as the primary.
     """
     async with cluster.leadership.held():
         record = cluster.leadership.read()
@@ -95,7 +111,7 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
         server = cluster.server_config(old).server
         await server.ask(
             "127.0.0.1", "CHECKPOINT", standby_server.REWIND_TIMEOUT_S
-        )  # so that the stop is short
+        )  # shortens the shutdown checkpoint
         cluster.say(f"switchover: shutting down {old} cleanly")
         with accepted():
             await server.stop(standby_server.STOP_TIMEOUT_S)
@@ -115,10 +131,7 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
 
 
 async def fence(cluster: ReplicationCluster, node: str) -> None:
-    """See to it that a node takes no write: its server is killed over the host's console, or its power is cut.
-
-    Raises ClusterError when neither can be seen to hold.
-    """
+    """Stop a node from accepting writes: kill PostgreSQL through the host's console, or else power the host off."""
     host = cluster.lab.hosts[node]
     if not host.is_on:
         cluster.say(f"{node} is fenced: its host is powered off")
@@ -143,12 +156,12 @@ async def _catch_up(cluster: ReplicationCluster, name: str, source: str, wanted:
 
 
 async def _promote(cluster: ReplicationCluster, record: Record, new: str) -> None:
-    """Record, then promote, then have the others follow. The old primary has been fenced."""
+    """Record the new primary, promote it, and point the other standbys at it. The old primary must be fenced."""
     waits_for = settings.eligible(cluster.spec, new) if cluster.spec.sync != "off" else ()
     cluster.leadership.write(Record(new, record.term + 1, waits_for))
     cluster.say(f"{new} is the new primary (term {record.term + 1})")
     config = cluster.server_config(new)
-    # Its commits wait for a standby from the first one on: the setting is there before the promotion.
+    # Apply synchronous_standby_names before the promotion, so that even the first commit waits for a standby.
     await standby_server.configure(config, cluster.address(record.primary))
     await config.server.reload()
     await config.server.promote(PROMOTE_TIMEOUT_S)
@@ -159,7 +172,7 @@ async def _promote(cluster: ReplicationCluster, record: Record, new: str) -> Non
 
 
 async def _repoint(cluster: ReplicationCluster, name: str, new: str) -> str:
-    """Have a running standby follow new; return what kept it from that."""
+    """Point a running standby at the primary ``new``. Return why that failed, or "" on success."""
     if not cluster.lab.hosts[name].is_on:
         return "its host is powered off"
     try:

@@ -1,6 +1,8 @@
-"""Values of Bitnami's chart ``postgresql``: a primary with read replicas, and no manager.
+"""Imports values of Bitnami's ``postgresql`` chart, which runs a primary and read replicas without a manager.
 
-Source: the chart's values.yaml and templates, in bitnami/charts. The keys from before its version 11 are read too.
+The keys that the chart used before version 11 are also read.
+
+Source: the chart's values.yaml and templates in bitnami/charts.
 """
 
 from __future__ import annotations
@@ -24,7 +26,11 @@ _OWN_KEYS: Final = {"postgresqlUsername", "postgresqlPassword", "postgresqlDatab
 
 
 def _matches(values: Values, chart: str) -> bool:
-    """Bitnami's charts of other databases have ``architecture``, ``auth`` and ``primary`` too."""
+    """Return whether the values belong to this chart.
+
+    ``architecture``, ``auth`` and ``primary`` are not enough, because Bitnami's charts for other databases
+    have them too.
+    """
     is_named = chart in ("postgresql", "postgres") or str(lookup(values, "image", "repository")).endswith(
         "/postgresql"
     )
@@ -74,7 +80,10 @@ def _take(walk: Walk, name: str) -> None:
 
 
 def _claim_other_managers(walk: Walk) -> None:
-    """Bitnami's chart has no section for a manager, so values with one belong to a chart that only resembles it."""
+    """Claim each cluster manager that has an enabled section in the values.
+
+    Bitnami's chart has no such section, so these values belong to a chart that only resembles it.
+    """
     for manager in ("patroni", "repmgr", "pgpool"):
         section = walk.get_unseen(manager)
         if isinstance(section, dict) and section and switch(section.get("enabled")) is not False:
@@ -112,7 +121,7 @@ def _take_nodes(walk: Walk, name: str) -> bool:
 
 
 def _take_sync(walk: Walk, *, is_replicated: bool) -> None:
-    """The chart passes the number of synchronous replicas on only if ``synchronousCommit`` is not off."""
+    """Import the synchronous replicas. The chart applies their number only if ``synchronousCommit`` is not off."""
     path = ("replication", "numSynchronousReplicas")
     count = whole_number(walk, *path)
     at = At(walk.at().file, None, "") if count is None else walk.at(*path)

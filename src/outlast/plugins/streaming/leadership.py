@@ -1,7 +1,7 @@
-"""Who leads, written down: a node that is not named here never starts as a primary.
+"""The durable record of which node is the primary. Only the node that it names is started as a primary.
 
-The record is made after the old primary has been fenced and before the new one is promoted. So at every moment
-at most the node it names can take writes, also when the tool dies in between. A lock keeps two operators apart.
+The record is written after the old primary is fenced and before the new one is promoted. Therefore only the
+recorded node can accept writes, even if Outlast dies between the steps. A lock serializes the operators.
 """
 
 from __future__ import annotations
@@ -23,9 +23,15 @@ LOCK_TIMEOUT_S: Final = 120.0
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """primary: the only node that may take writes. term: counts its changes. waits_for: one of these standbys
-    holds every write that was acknowledged; none are named where writes wait for nobody. revision: counts how
-    often it was written, so that the newer of two copies is known."""
+    """The current primary and its synchronous standbys.
+
+    Attributes:
+        primary: The only node that may accept writes.
+        term: Increases with each change of primary.
+        waits_for: The synchronous standbys. At least one of them has every acknowledged write. It is empty if
+            commits wait for no standby.
+        revision: Increases with each write of the record, and identifies the newer of two copies.
+    """
 
     primary: str
     term: int = 1
@@ -34,19 +40,19 @@ class Record:
 
     @classmethod
     def of(cls, document: Mapping[str, Any]) -> Record:
-        """Return the record that asdict has made a document of. Raises KeyError."""
+        """Build a record from the output of ``asdict``. Raises KeyError if a field is missing."""
         return cls(
             document["primary"], document["term"], tuple(document["waits_for"]), document.get("revision", 0)
         )
 
     @property
     def order(self) -> tuple[int, int]:
-        """What is greater in the newer of two copies."""
+        """A sort key that is greater for the newer of two copies."""
         return self.term, self.revision
 
 
 class Leadership:
-    """The record of one cluster, with a copy in each of folders."""
+    """Stores the record of one cluster, with a copy in each of the given directories."""
 
     def __init__(self, *folders: Path) -> None:
         self._paths = [folder / FILE for folder in folders]
@@ -56,24 +62,24 @@ class Leadership:
         return max(map(_read, self._paths), key=lambda record: record.order)
 
     def write(self, record: Record) -> None:
-        """Put a record in place of the last one; each copy whole or not at all, and on the disk."""
+        """Replace the record and increase its revision. Each copy is written atomically and synced to disk."""
         last = max((_read(path).revision for path in self._paths if path.exists()), default=0)
         self._put(replace(record, revision=last + 1))
 
     def adopt(self, record: Record) -> None:
-        """Keep somebody else's copy if it is newer than ours. Raises HostError when we have none."""
+        """Store a copy from elsewhere if it is newer than the local one. Raises HostError if there is no local one."""
         if record.order > self.read().order:
             self._put(record)
 
     def _put(self, record: Record) -> None:
         for path in self._paths:
-            own = path.with_suffix(f".{secrets.token_hex(4)}")  # adopt does not wait for the lock
+            own = path.with_suffix(f".{secrets.token_hex(4)}")  # unique, because adopt does not take the lock
             write_atomic(own, json.dumps(asdict(record)), synced=True)
             own.replace(path)
 
     @contextlib.asynccontextmanager
     async def held(self) -> AsyncIterator[None]:
-        """Be the only one who moves or starts servers for the length of a with block. Raises ClusterError."""
+        """Hold the exclusive lock for starting servers and changing their roles. Raises ClusterError on a timeout."""
         taken = f"another operation has held the cluster lock for {LOCK_TIMEOUT_S:g} s"
         async with contextlib.AsyncExitStack() as locks:
             for path in self._paths:

@@ -1,12 +1,12 @@
-"""The operator of a drill: looks at the cluster at a fixed interval, and acts when it has looked bad for a while.
+"""The simulated operator of a drill. It probes the cluster at a fixed interval and repairs what stays broken.
 
-Plain streaming replication has nobody in charge: when its primary dies, a person must see it and act. In a drill this
-program is that person. It sees and acts over each host's console, as a person with a management network would, so no
-fault of the lab's wires blinds it; that it takes its time is what ``OperatorPace`` says.
+Plain streaming replication has no automatic failover, so a human must notice a dead primary and act. In a
+drill, this module plays that part. It probes and acts through each host's console, as if it had a management
+network, so network faults in the lab do not affect it. ``OperatorPace`` sets its reaction time.
 
-It acts on two signs, each in several looks in a row: the primary's server takes no writes, or servers of standbys are
-up and none of them streams. It keeps the list of standbys that commits wait for to those that stream, and brings a
-stopped server back as a standby once it reaches the primary.
+It fails over when several consecutive probes show that the primary accepts no writes, or that standbys are
+running but none is streaming. It also keeps the list of synchronous standbys equal to those that are
+streaming, and restarts a stopped server as a standby once its host can reach the primary.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ TOLD_S: Final = 5.0
 
 
 class Operator:
-    """One person's watch. say: is told of every act."""
+    """The simulated operator of one cluster. It reports each action to the ``say`` callback."""
 
     def __init__(self, cluster: ReplicationCluster, say: Callable[[str], None]) -> None:
         self._cluster = cluster
@@ -39,7 +39,7 @@ class Operator:
         self._silent: dict[str, int] = {}
 
     async def watch(self) -> None:
-        """Look and act until cancelled. An act that fails is config and tried again at the next look."""
+        """Probe and repair until cancelled. A failed action is logged, and retried after the next probe."""
         while True:
             await asyncio.sleep(self._pace.look_s)
             try:
@@ -73,12 +73,12 @@ class Operator:
         finally:
             if (
                 node != record.primary or sign != self._failed_on
-            ):  # a refused failover is retried at every sample
+            ):  # record a refused failover only once, although every probe retries it
                 operator_log.record(cluster.lab.folder, "failover", node, f"{outcome} ({sign})", at_ns)
             self._failed_on = sign if node == record.primary else ""
 
     async def _act(self, act: Coroutine[Any, Any, object]) -> None:
-        """Carry an act to its end, also when the watch ends meanwhile: half a move helps nobody."""
+        """Run an action to completion even if the operator is cancelled, so that no role change is left half done."""
         task = asyncio.ensure_future(act)
         try:
             await asyncio.shield(task)
@@ -87,9 +87,10 @@ class Operator:
             raise
 
     async def _keep_list(self, view: ClusterView, record: Record) -> None:
-        """Have commits wait for those standbys that stream.
+        """Set the synchronous standbys to those that are streaming.
 
-        With ``on`` commits wait for nobody when no standby is left; with ``strict`` and ``quorum`` they wait.
+        A standby is dropped after ``bad_looks`` consecutive probes in which it was not streaming. If none is
+        left, commits stop waiting with ``sync: on``, and block with ``strict`` and ``quorum``.
         """
         cluster = self._cluster
         if cluster.spec.sync == "off" or not operator_log.allows(cluster.lab.folder, "sync_standbys"):
@@ -115,7 +116,7 @@ class Operator:
         self._say(f"simulated operator: set the synchronous standbys of {record.primary} to {names}")
 
     async def _bring_back(self, view: ClusterView, record: Record) -> None:
-        """Start, as a standby, what does not run though its host is on and reaches the primary."""
+        """Start each stopped server as a standby, if its host is powered on and can reach the primary."""
         cluster = self._cluster
         for node in view.nodes:
             if node.name == record.primary or node.lsn is not None or not cluster.lab.hosts[node.name].is_on:
@@ -142,7 +143,7 @@ class Operator:
 
 
 def trouble(view: ClusterView, primary: str) -> str:
-    """Say by what sign the primary is lost; "" while there is none."""
+    """Return the symptom that shows that the primary is lost, or "" if there is none."""
     standbys = [node for node in view.nodes if node.role is not Role.PRIMARY]
     if view.primary != primary:
         return f"{primary} is not accepting writes"

@@ -1,6 +1,7 @@
-"""Which standby may be promoted, and whom commits wait for: pure, for whoever decides.
+"""Pure functions that decide which standby is safe to promote.
 
-Kept to small modules, because Pgpool-II's failover command starts anew for every call.
+This module imports only small modules, because Pgpool-II runs its failover command in a new process each
+time.
 """
 
 from __future__ import annotations
@@ -15,13 +16,16 @@ from outlast.plugins.postgres.servers._sync import synchronous_standby_names as 
 HELD_TIMELINE: Final = (
     "(SELECT max(('x' || left(name, 8))::bit(32)::int) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$')"
 )
-"""SQL for the newest timeline that a server has WAL of. A standby that has lost its primary has no WAL receiver to ask,
-and its control file keeps the timeline before until the next restartpoint."""
+"""SQL for the newest timeline of which a server has WAL.
+
+It reads the names of the WAL files, because a standby that has lost its primary has no WAL receiver to query,
+and its control file shows the previous timeline until the next restartpoint.
+"""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Held:
-    """How much of the history a standby holds: bytes of WAL received, on a timeline."""
+    """The position up to which a standby has received WAL. Positions are ordered by timeline, then by LSN."""
 
     timeline: int
     lsn: int
@@ -30,11 +34,16 @@ class Held:
 def choose(
     held: Mapping[str, Held], waits_for: Sequence[str], candidates: Sequence[str], target: str | None
 ) -> str:
-    """Return the standby to promote: target, else the one of candidates that holds most.
+    """Return the standby to promote: ``target`` if it is given, or else the candidate with the most WAL.
 
-    held: what each standby that answers holds. waits_for: one of these holds every acknowledged write, so all of
-    them must have answered, and the one to promote must hold as much as the best of them. Raises ClusterError
-    when no choice is safe.
+    Args:
+        held: The WAL position of each standby that responded.
+        waits_for: The synchronous standbys, one of which has every acknowledged write. All of them must have
+            responded, and the chosen standby must have as much WAL as the most advanced of them.
+        candidates: The standbys that may be chosen automatically. The earlier one wins a tie.
+
+    Raises:
+        ClusterError: No choice is safe.
     """
     unheard = [name for name in waits_for if name not in held]
     if unheard:
@@ -62,9 +71,12 @@ def choose(
 
 
 def needs_catch_up(held: Mapping[str, Held], priorities: Mapping[str, int]) -> tuple[str, str] | None:
-    """Return the candidate of the highest priority and the standby that has WAL which it lacks; None if it lacks none.
+    """Return the highest-priority candidate and the standby from which it must fetch WAL, or None if it lacks none.
 
-    priorities: of the candidates. Source: the state fast_forward of pg_auto_failover.
+    Source: pg_auto_failover's ``fast_forward`` state.
+
+    Args:
+        priorities: The priority of each candidate.
     """
     first = max(held.keys() & priorities, key=lambda name: (priorities[name], held[name]), default=None)
     if first is None:

@@ -1,7 +1,8 @@
-"""Servers that stream from a recorded primary: what they show, and what an operator does to them.
+"""Status and operations for servers that stream from a recorded primary.
 
-Plain streaming replication and Pgpool-II share it; who moves the primary differs. Every act that moves or starts a
-server holds the leadership's lock and keeps to its record (leadership.py).
+Plain streaming replication and Pgpool-II share this code. They differ in what triggers a change of primary.
+An operation that starts a server or changes its role holds the leadership lock and follows the leadership
+record (see ``leadership.py``).
 """
 
 from __future__ import annotations
@@ -42,9 +43,10 @@ _DROP_SLOT: Final = (
 
 
 class ReplicationCluster(OperableServers):
-    """PostgreSQL nodes that stream from the one that a record names; who moves it is a subclass's business.
+    """PostgreSQL nodes that stream from the recorded primary. Subclasses implement failover and switchover.
 
-    folders: where the record is kept, a copy in each.
+    Args:
+        folders: The directories that each hold a copy of the leadership record.
     """
 
     model: OutageModel
@@ -53,10 +55,10 @@ class ReplicationCluster(OperableServers):
         super().__init__(lab, spec, credentials)
         self.leadership = Leadership(*folders)
 
-    # looking
+    # status
 
     async def view(self) -> ClusterView:
-        """Return what every node shows now, all asked at once."""
+        """Probe all nodes concurrently and return the state of the cluster."""
         shown = await self.look_at_all()
         primary = self.newest_primary({name: look[0] for name, look in shown.items()})
         said = {standby.name: standby for standby in shown[primary][1]} if primary else {}
@@ -74,16 +76,16 @@ class ReplicationCluster(OperableServers):
         return ClusterView(not missing, primary, tuple(nodes), missing)
 
     def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return a node's logs by name, and what the operator did."""
+        """Return the paths of a node's PostgreSQL log and of the operator's log, by name."""
         return {"postgresql": server.log_file(self.lab.hosts[node].folder), "operator": self.lab.folder / LOG}
 
     def say(self, message: str) -> None:
-        """Write into the operator's log what was done."""
+        """Append a timestamped message to the operator's log."""
         with (self.lab.folder / LOG).open("a") as file:
             file.write(f"{timestamp()} {message}\n")
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return why the operator would not promote a standby."""
+        """Return, for each standby that the operator would not promote, the reason."""
         view = await self.view()
         reasons = {}
         for node in view.nodes:
@@ -100,11 +102,11 @@ class ReplicationCluster(OperableServers):
     # processes
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return what process_ids can find on a node: there is no manager, only the server."""
+        """Return the process names that ``process_ids`` accepts. PostgreSQL is the only process."""
         return (POSTGRES,)
 
     async def restart(self, node: str) -> None:
-        """Restart a node's server in order, in the role it has. Raises ClusterError when that fails."""
+        """Restart a node's server cleanly, in its current role. Raises ClusterError on failure."""
         async with self.leadership.held():
             server = self.server_config(node).server
             with accepted():
@@ -112,14 +114,15 @@ class ReplicationCluster(OperableServers):
                 await server.start(START_TIMEOUT_S)
 
     async def start_node(self, node: str) -> None:
-        """Start a node's server in the role that the record gives it: only the recorded primary may lead."""
+        """Start a node's server in its recorded role."""
         async with self.leadership.held():
             await self.bring_back(node)
 
     async def bring_back(self, node: str) -> None:
-        """Resume a node on Outlast's own initiative: more than starting its server is the operator action ``rejoin``.
+        """Resume a node that Outlast itself has decided to bring back.
 
-        Where a drill has turned that off, the server starts as its files say, even as a second primary.
+        Anything beyond starting the server counts as the operator action ``rejoin``. If the drill disables
+        that action, the server starts with its files unchanged, even if that makes it a second primary.
         """
         primary, server = self.leadership.read().primary, self.server_config(node).server
         if node == primary or maintenance.is_out(server.host):
@@ -147,13 +150,17 @@ class ReplicationCluster(OperableServers):
             await self.resume(node, report)
 
     async def stop_node(self, node: str) -> None:
-        """Stop a node's server in order; nothing where it does not run or its host is off. Raises ClusterError."""
+        """Shut a node's server down cleanly, if it is running. Raises ClusterError on failure."""
         server = self.server_config(node).server
         if self.lab.hosts[node].is_on and await server.pids():
             await server.stop(standby_server.STOP_TIMEOUT_S)
 
     async def resume(self, node: str, say: standby_server.Say | None = None) -> None:
-        """Start a node in its recorded role, unless in maintenance; the lock is held. say: gets a rejoin's steps."""
+        """Start a node in its recorded role, unless it is in maintenance. The caller must hold the leadership lock.
+
+        Args:
+            say: Receives the steps of a rejoin. By default, they go to the operator's log.
+        """
         if maintenance.is_out(self.lab.hosts[node]):
             return
         record = self.leadership.read()
@@ -164,7 +171,7 @@ class ReplicationCluster(OperableServers):
                 self.say(f"started {node} as the primary (term {record.term})")
                 await standby_server.configure(self.server_config(node, record.waits_for), None)
                 await config.server.start(START_TIMEOUT_S)
-            if config.server.is_standby:  # whoever named it did not live to promote it
+            if config.server.is_standby:  # the process that recorded it died before promoting it
                 await config.server.promote(START_TIMEOUT_S)
             return
         if runs and config.server.is_standby and await self._streams(node, record.primary):
@@ -173,7 +180,8 @@ class ReplicationCluster(OperableServers):
             self.say(f"started {node} as a standby of {record.primary}")
             await standby_server.rejoin(config, self.address(record.primary), say or self.say)
         elif not runs:
-            # Nobody to follow yet. As a standby it cannot take writes, whatever it was before.
+            # The primary is unreachable. Start the node as a standby anyway, so that it cannot accept writes
+            # even if it was the primary before.
             self.say(f"started {node} as a standby, but its primary {record.primary} is unreachable")
             await standby_server.configure(config, self.address(record.primary))
             await config.server.start(START_TIMEOUT_S)
@@ -184,10 +192,13 @@ class ReplicationCluster(OperableServers):
     # nodes and settings
 
     async def set_waits_for(self, wanted: Sequence[str]) -> None:
-        """Have commits on the primary wait for one of wanted; the leadership's lock is held.
+        """Set the primary's synchronous standbys to ``wanted``. The caller must hold the leadership lock.
 
-        The record always names at least those that the primary waits for: a name is added to it first, and taken off it
-        last. Raises ClusterError when the primary does not take the setting.
+        The record must always include every standby that the primary waits for. A name is therefore added to
+        the record before it is added to the setting, and removed from the record afterwards.
+
+        Raises:
+            ClusterError: The primary does not apply the setting.
         """
         record = self.leadership.read()
         if self.spec.sync == "off" or tuple(wanted) == record.waits_for:
@@ -211,7 +222,7 @@ class ReplicationCluster(OperableServers):
         self.say(f"commits on {record.primary} wait for {setting or 'no standby'}")
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Write every running server's files anew with these parameters and have it read them."""
+        """Write these parameters to the configuration of every running server, and reload it."""
         self.spec = with_parameters(self.spec, parameters)
         async with self.leadership.held():
             record = self.leadership.read()
@@ -219,19 +230,19 @@ class ReplicationCluster(OperableServers):
                 leads = node.name == record.primary
                 config = self.server_config(node.name, record.waits_for if leads else None)
                 if not self.lab.hosts[node.name].is_on or not await config.server.pids():
-                    continue  # it gets its files before it starts
+                    continue  # its configuration is written when it starts
                 await standby_server.configure(config, None if leads else self.address(record.primary))
                 await config.server.reload()
 
     async def reseed(self, node: str) -> None:
-        """Throw a standby's data away and copy the primary's anew."""
+        """Replace a standby's data with a new copy of the primary's."""
         await self.require_reseedable(node)
         primary = self.leadership.read().primary
         await standby_server.reseed(self.server_config(node), self.address(primary), self.say)
         await self.wait_until_streaming(node)
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Make a host for a node, copy the primary to it, and have it follow; commits may wait for it from then on."""
+        """Create a host, clone the primary to it, and start it as a standby, which is synchronous if it is eligible."""
         await self.join_host(node)
         primary = self.leadership.read().primary
         await standby_server.reseed(self.server_config(node.name), self.address(primary), self.say)
@@ -239,14 +250,14 @@ class ReplicationCluster(OperableServers):
         await self.let_commits_wait_for(node.name)
 
     async def let_commits_wait_for(self, node: str) -> None:
-        """Have commits wait for a standby too, as sync says, once it streams; nothing where they do or never may."""
+        """Add a streaming standby to the synchronous standbys, if it is eligible and not yet one of them."""
         async with self.leadership.held():
             record = self.leadership.read()
             if node in settings.eligible(self.spec, record.primary):
                 await self.set_waits_for(tuple(dict.fromkeys((*record.waits_for, node))))
 
     async def remove_node(self, node: str) -> None:
-        """Have nobody wait for a standby, stop it, drop its slot, and remove its host."""
+        """Remove a standby from the synchronous standbys, stop it, remove its host and drop its replication slot."""
         spec = self.spec
         if node in self.lab.hosts:
             await self.require_standby(node, "removed", must_be_on=False)
@@ -269,12 +280,12 @@ class ReplicationCluster(OperableServers):
         self.spec = without_node(spec, node, primary)
 
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
-        """Return a standby's host. Raises ClusterError for the primary, and while there is none."""
+        """Return a standby's host. Raises ClusterError if the node is the primary or the cluster has no primary."""
         recorded = self.leadership.read().primary
         return self.standby_host(node, act, await self.primary(), recorded, must_be_on=must_be_on)
 
     async def wait_until_streaming(self, node: str) -> None:
-        """Wait until the primary calls a node a streaming standby. Raises ClusterError."""
+        """Wait until the primary reports the node as streaming. Raises ClusterError on a timeout."""
 
         async def unmet() -> str:
             shown = await self.look_inside(self.leadership.read().primary)
@@ -283,10 +294,14 @@ class ReplicationCluster(OperableServers):
 
         await wait_for(unmet, STREAM_TIMEOUT_S, f"{node} to start streaming")
 
-    # parts
+    # configuration
 
     def server_config(self, name: str, waits_for: Iterable[str] | None = None) -> ServerConfig:
-        """Return a node's server with its settings; waits_for: whom its commits wait for, all eligible by default."""
+        """Return a node's server and its configuration.
+
+        Args:
+            waits_for: The node's synchronous standbys. The default is all eligible standbys.
+        """
         waits_for = settings.eligible(self.spec, name) if waits_for is None else waits_for
         return ServerConfig(
             PostgresServer(self.lab.hosts[name], postgres_of(self.spec)),

@@ -1,4 +1,4 @@
-"""What the servers of a cluster without a manager are config, and what its operator keeps to."""
+"""The server parameters and the simulated operator's timing for a cluster without a manager."""
 
 from __future__ import annotations
 
@@ -15,14 +15,18 @@ from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.systems.base import OutageModel
 
 MARGIN_S: Final = 5.0
-"""For the fencing, the promotion and the clients, on top of the operator's looks."""
+"""The time allowed for fencing, promotion and client reconnection, in addition to the detection time."""
 
 
 @dataclass(frozen=True, slots=True)
 class OperatorPace:
-    """How an operator watches: a look every look_s seconds, an act after that many bad looks in a row.
+    """The timing of the simulated operator.
 
-    silence_s: after so long without a word a server drops a peer, so that its view is never older.
+    Attributes:
+        look_s: The interval between probes.
+        bad_looks: The number of consecutive failed probes after which the operator acts.
+        silence_s: The default for ``wal_sender_timeout`` and ``wal_receiver_timeout``. It limits how long a
+            server reports a dead peer as connected.
     """
 
     look_s: float
@@ -45,7 +49,7 @@ def _silence_s(spec: ClusterSpec) -> float:
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return what the operator promises: to see it, and to act."""
+    """Return the expected downtime: the time to detect a failure, plus a margin for the failover."""
     pace = PACES[spec.profile]
     seen_s = pace.look_s * (pace.bad_looks + 1) + _silence_s(spec)
     return OutageModel(
@@ -56,7 +60,10 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def candidates(spec: ClusterSpec, primary: str) -> dict[str, int]:
-    """Return who may succeed primary without being named, with their priorities, the highest first; 0 is never."""
+    """Return the standbys that may be promoted automatically, with their priorities, highest first.
+
+    A node with priority 0 is excluded.
+    """
     names = eligible(spec, primary)
     ranks = {
         node.name: node.priority or 1 for node in spec.nodes if node.name in names and node.priority != 0
@@ -65,7 +72,11 @@ def candidates(spec: ClusterSpec, primary: str) -> dict[str, int]:
 
 
 def parameters(spec: ClusterSpec, node: NodeSpec, waits_for: Iterable[str]) -> dict[str, str]:
-    """Return a node's parameters. waits_for: the standbys its commits wait for, should it lead."""
+    """Return a node's PostgreSQL parameters.
+
+    Args:
+        waits_for: The standbys that are synchronous while this node is the primary.
+    """
     silence = f"{int(PACES[spec.profile].silence_s * 1000)}ms"
     return {
         "wal_sender_timeout": silence,

@@ -1,4 +1,4 @@
-"""Brings up plain streaming replication: copies of one seed, a primary, and the others behind it."""
+"""Deploys plain streaming replication: a primary and its standbys, all copied from one seed data directory."""
 
 from __future__ import annotations
 
@@ -41,18 +41,18 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
     compose = on_demand(".compose:EXPORT")
 
     def program_defaults(self) -> ProgramDefaults:
-        """A lab also shortens the replication timeouts."""
+        """Return the programs' own defaults, including those of the replication timeouts, which a lab shortens."""
         defaults = super().program_defaults()
         for name in ("wal_sender_timeout", "wal_receiver_timeout"):
             defaults["postgresql", "parameters", name] = ("60s", "PostgreSQL's default")
         return defaults
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why ``spec`` is invalid on any machine, or None if it is valid."""
         return no_watchdog(spec) or refused_parameters(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can."""
+        """Return why this machine cannot run ``spec``, or None if it can."""
         try:
             postgres_of(spec)
         except UnavailableError as error:
@@ -60,22 +60,22 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
         return self.illegal(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return what is published, by name: the port on the member's own host."""
+        """Return the ports to publish, by name. Each value is the port on the node's own host."""
         return {node.name: POSTGRES_PORT for node in spec.nodes}
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StreamingCluster:
-        """Put the cluster on a fresh lab and return once its primary takes writes."""
+        """Deploy the cluster in a new lab, and return once its primary accepts writes."""
         cluster = self.cluster_type(lab, spec, credentials.generate(lab.folder, users(spec)))
         await start_servers(cluster, progress, ports=self.ports(spec))
         return cluster
 
     async def complete(self, cluster: StreamingCluster, progress: Progress) -> None:
-        """Wait until every standby streams and, where commits wait for one, the primary has chosen it."""
+        """Wait until every standby is streaming and, with synchronous replication, one of them is synchronous."""
         await wait_until_ready(cluster, REPLICA_TIMEOUT_S)
 
 
 def users(spec: ClusterSpec) -> tuple[str, ...]:
-    """Return the roles that a cluster has."""
+    """Return the database roles to create."""
     return (SUPERUSER, REPLICATOR, spec.user)
 
 
@@ -85,10 +85,14 @@ async def start_servers(
     preload: Sequence[str] = (),
     ports: Mapping[str, int] | None = None,
 ) -> None:
-    """Make the hosts, the data and the record, start the primary and the standbys behind it.
+    """Create the hosts, the data directories and the leadership record, then start the primary and the standbys.
 
-    preload: Python modules that programs of the hosts will need. ports: what the nodes publish, by default their
-    servers. Raises ClusterError.
+    Args:
+        preload: The Python modules that programs on the hosts will need.
+        ports: The ports that the nodes publish. The default is each node's PostgreSQL port.
+
+    Raises:
+        ClusterError: A server does not start, or a standby does not stream.
     """
     lab, spec = cluster.lab, cluster.spec
     progress("starting PostgreSQL")
