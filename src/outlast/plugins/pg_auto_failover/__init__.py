@@ -1,4 +1,4 @@
-"""PostgreSQL under pg_auto_failover, with a monitor and a keeper for each server."""
+"""PostgreSQL managed by pg_auto_failover: one monitor, and a keeper (pg_autoctl) for each server."""
 
 from outlast.registry import MachineProgram, Plugin
 

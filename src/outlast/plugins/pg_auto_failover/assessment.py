@@ -22,7 +22,7 @@ _CANDIDATE_BEHIND: Final = "candidate-behind"
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:
-    """Return the mode in force: any standby with a vote may confirm a commit."""
+    """Return the effective replication mode. Synchronous replication is always quorum-based here."""
     return replace(stated_mode(spec), is_quorum=spec.sync != "off")
 
 
@@ -32,13 +32,17 @@ class KeeperFailures(FailureCatalog):
     restarts_postgres = True
 
     def unseen_loop_s(self) -> float:
-        """Keepers report every second. The health check matters only if it is the slower of the two."""
+        """Return the period of the loop that detects a failure.
+
+        Keepers report every second. The health check's period counts only if the check takes longer to fail
+        than ``node_considered_unhealthy_timeout``.
+        """
         pace = settings.pace(self.spec)
         is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
         return max(1, is_slower * pace["health_check_period"] / 1000)
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield the promotion of a preferred standby that must first fetch WAL from another."""
+        """Yield a failover in which the preferred standby must first fetch WAL from another, if priorities differ."""
         if len({settings.priority(node) for node in self.standbys} - {0}) > 1:
             preferred, primary = max(self.standbys, key=settings.priority).name, self.spec.primary().name
             yield self.weakness(
@@ -58,7 +62,10 @@ class KeeperFailures(FailureCatalog):
         )
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the death of pg_autoctl last: the monitor keeps a primary whose server answers."""
+        """Yield the standard pitfalls, then the death of pg_autoctl on the primary.
+
+        That must cause no failover, because the monitor keeps a primary whose PostgreSQL still responds.
+        """
         yield from super().pitfalls()
         away_s = math.ceil(settings.detection_s(self.spec)) + 5
         yield self.survived(
@@ -69,7 +76,7 @@ class KeeperFailures(FailureCatalog):
         )
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add the failure that no setting survives."""
+        """Yield the untested items, starting with the double failure that no configuration survives."""
         yield UntestedItem(
             "The primary fails while the monitor is down",
             "only the monitor can start a failover, so writes stop until the primary or the monitor recovers",
@@ -78,10 +85,13 @@ class KeeperFailures(FailureCatalog):
 
 
 class KeeperRemedies(RemedyCatalog):
-    """Adds the timeouts of the monitor and the keepers."""
+    """Adds remedies that change the timeouts of the monitor and the keepers."""
 
     def remedies(self) -> tuple[Remedy, ...]:
-        """Put equal priorities first where the preferred standby lagged, unless the failover was merely slow."""
+        """Return the remedies. If the preferred standby lagged, equal priorities come first.
+
+        They are not proposed if the failover was only slow.
+        """
         if self.symptom.drill.name != _CANDIDATE_BEHIND or self.symptom.kind is FindingKind.SLOW_RECOVERY:
             return super().remedies()
         priorities = list(map(settings.priority, self.spec.nodes))
@@ -91,11 +101,11 @@ class KeeperRemedies(RemedyCatalog):
         return (*self._legal([Remedy(equal, cost)]), *super().remedies())
 
     def _against_stalls(self) -> Iterator[Remedy]:
-        """Any standby confirms a commit."""
+        """Yield nothing: any standby can already acknowledge a commit."""
         yield from ()
 
     def fences(self) -> Iterator[Remedy]:
-        """A keeper demotes its primary only after the standbys' connections have timed out."""
+        """Yield shorter timeouts. A keeper demotes its primary only after the standbys' connections time out."""
         wait_s = min(
             settings.pace(self.spec)["network_partition_timeout"], max(2, int((self.target_s() or 50) / 5))
         )
@@ -135,11 +145,11 @@ class KeeperRemedies(RemedyCatalog):
             yield Remedy(lowered, cost)
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """The monitor has to find the last standby unhealthy before commits stop waiting for it."""
+        """Yield the same timeouts as for a failover: commits wait for the last standby until it is marked unhealthy."""
         return self.faster_failover()
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Also yield a higher limit on the candidate's lag."""
+        """Yield the standard remedies, preceded by a higher lag limit if that limit prevented the failover."""
         if self.is_caused_by("lag-limit"):
             allowed = max(2**24, 16 * settings.pace(self.spec)["promote_wal_log_threshold"])
             cost = (
@@ -162,7 +172,7 @@ class KeeperRemedies(RemedyCatalog):
             yield Remedy(longer, f"A failover takes {wait_s - now_s:g} s longer.")
 
     def advice(self) -> str:
-        """Say where the monitor belongs."""
+        """Recommend a separate zone for the monitor if the loss of a zone prevented a failover."""
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
             return "Run the monitor in a zone that has no data nodes, because only the monitor can start a failover."
         return super().advice()

@@ -1,7 +1,9 @@
-"""Finds a user's pg_auto_failover cluster through its monitor, and asks that for switchovers.
+"""Discovers your pg_auto_failover cluster through its monitor, and requests switchovers from the monitor.
 
-One monitor may serve many clusters. Each is a group of a formation, and its scope is written ``FORMATION/GROUP``.
-Source: pg_auto_failover's functions in the schema pgautofailover.
+One monitor may serve many clusters. Each cluster is a group in a formation, and its scope is written
+``FORMATION/GROUP``.
+
+Source: pg_auto_failover's functions in the schema ``pgautofailover``.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ from outlast.plugins.postgres.servers.sighting import one_line, servers_of
 from outlast.plugins.postgres.servers.views import Connection
 
 _SLOT: Final = "pgautofailover_standby_"
-"""Followed by a node's id, which is unique on its monitor."""
+"""The prefix of a replication slot's name. The node's id follows it, and is unique on its monitor."""
 _NODES: Final = b"""
 SELECT nodename, nodehost, nodeport, goalstate::text, formationid || '/' || groupid,
        coalesce(sysidentifier::text, ''), nodeid
@@ -61,7 +63,7 @@ SELECT split_part(name, '.', 2), setting FROM pg_settings WHERE name LIKE 'pgaut
 
 
 class MonitorAttachment(SwitchoverAttachment):
-    """The monitor is found by a connection string that names its database."""
+    """Attaches to a cluster through a connection string that names the monitor's database."""
 
     name = "pg_auto_failover"
     process = "pg_autoctl"
@@ -74,11 +76,11 @@ class MonitorAttachment(SwitchoverAttachment):
     )
 
     def recognises(self, source: str) -> bool:
-        """Raises ConfigError for a malformed connection string."""
+        """Return whether ``source`` names the monitor's database. Raises ConfigError if it is malformed."""
         return not source.startswith(URL) and servers_of(source, "DSN")[0].get("dbname") == MONITOR_DATABASE
 
     async def ask(self, source: str, found: Discovered) -> None:
-        """Add the nodes of all formations, and the monitor's timeouts."""
+        """Query the monitor, and add the nodes of all formations and the expected downtime to ``found``."""
         monitor = OutsideMonitor(ManagerAccess({}, source, "", ""))
         try:
             found.members, pace = await monitor.members(), await monitor.timeouts()
@@ -94,7 +96,7 @@ class MonitorAttachment(SwitchoverAttachment):
     async def read_configuration(
         self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
-        """Read the monitor's timeouts, the synchronous mode, and each node's priority and vote."""
+        """Read the monitor's timeouts, the synchronous mode, and each node's priority and quorum membership."""
         monitor = self.manager(access)
         live.system, live.sync = self.name, await monitor.sync_policy()
         live.settings |= {(self.name, name): value for name, value in (await monitor.timeouts()).items()}
@@ -112,7 +114,7 @@ class MonitorAttachment(SwitchoverAttachment):
         )
 
     def missing(self, access: ManagerAccess) -> str | None:
-        """It needs the monitor."""
+        """Return what ``access`` lacks, or None if it has the monitor's connection string."""
         return None if access.monitor else "requires the monitor's connection string"
 
     def manager(self, access: ManagerAccess) -> OutsideMonitor:
@@ -121,7 +123,7 @@ class MonitorAttachment(SwitchoverAttachment):
 
 
 class OutsideMonitor(Monitor):
-    """The monitor of a user's cluster. Every read and call is confined to the group of the attached nodes."""
+    """The monitor of an attached cluster. Its actions are confined to the group of the attached nodes."""
 
     name = "of pg_auto_failover"
 
@@ -132,7 +134,7 @@ class OutsideMonitor(Monitor):
         self._verified: Mapping[str, ServerIdentity] = {}
 
     async def leadership(self) -> WantedLeader:
-        """Return which node the monitor wants to take writes."""
+        """Return the node to which the monitor has assigned a writable state."""
         try:
             group = self._group(await self.members(), self._verified)
         except psycopg.Error as error:
@@ -144,16 +146,22 @@ class OutsideMonitor(Monitor):
         )
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise WrongTargetError if the monitor answers, and these servers are not one group of it."""
+        """Check that the servers form one group on the monitor, and raise WrongTargetError if they do not.
+
+        The check is skipped if the monitor is unreachable.
+        """
         self._verified = servers
         try:
             members = await self.members()
         except (psycopg.Error, OSError):
-            return  # a switchover asks again
+            return  # a switchover repeats the check
         self._group(members, servers)
 
     async def sync_policy(self) -> SyncPolicy:
-        """Return the formation's number_sync_standbys. With 0, commits wait for one standby while there is one."""
+        """Return the policy that follows from the formation's ``number_sync_standbys``.
+
+        If that is 0, commits wait for one standby for as long as one is available.
+        """
         formation, _, group = (await self.leadership()).scope.rpartition("/")
         try:
             async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
@@ -167,7 +175,7 @@ class OutsideMonitor(Monitor):
         return SyncPolicy("quorum", number, True) if number else SyncPolicy("on", 1, False)
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Have it move the primary of the servers that were verified last."""
+        """Request a switchover in the group of the servers that were last passed to ``verify``."""
         try:
             group = self._group(await self.members(), self._verified)
         except (psycopg.Error, OSError) as error:
@@ -187,7 +195,7 @@ class OutsideMonitor(Monitor):
     def _group(
         self, members: Sequence[ListedMember], servers: Mapping[str, ServerIdentity]
     ) -> list[ListedMember]:
-        """Return the members of the attached nodes' group. Raises WrongTargetError unless exactly one fits."""
+        """Return the members of the attached nodes' group. Raises WrongTargetError unless exactly one group matches."""
         access = self._access
         scopes = matching_scopes(
             [one for one in members if access.scope in ("", one.scope)],
@@ -217,7 +225,7 @@ class OutsideMonitor(Monitor):
         return group
 
     async def members(self) -> list[ListedMember]:
-        """Return the nodes of all formations. Raises OSError or psycopg.Error when it does not answer."""
+        """Return the nodes of all formations. Raises OSError or psycopg.Error if the monitor is unreachable."""
         async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
             rows = await (await connection.execute(_NODES)).fetchall()
         return [
@@ -228,17 +236,20 @@ class OutsideMonitor(Monitor):
         ]
 
     async def roles(self) -> list[tuple[str, int, bool]]:
-        """Return the name, candidate priority and vote of each attached node. Raises as ``members`` does."""
+        """Return the name, candidate priority and quorum membership of each node in the attached group.
+
+        Raises the same errors as ``members``.
+        """
         scope = (await self.leadership()).scope
         async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
             return await (await connection.execute(_ROLES, (scope,))).fetchall()
 
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
-        """Return the nodes with candidate priority 0. Raises as ``members`` does."""
+        """Return the nodes that are never promoted (candidate priority 0). Raises the same errors as ``members``."""
         return Eligibility({as_name(name) for name, priority, _votes in await self.roles() if not priority})
 
     async def timeouts(self) -> dict[str, int]:
-        """Return the monitor's own settings. Raises as ``members`` does."""
+        """Return the monitor's ``pgautofailover.*`` settings. Raises the same errors as ``members``."""
         async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
             settings = await (await connection.execute(_SETTINGS)).fetchall()
         return {name: int(value) for name, value in settings if name in MONITOR_DEFAULTS}

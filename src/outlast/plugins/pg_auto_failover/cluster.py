@@ -1,6 +1,8 @@
-"""A running pg_auto_failover cluster: how its primary is moved, and what an operator does to its nodes.
+"""Operations on a running pg_auto_failover cluster: switchover, failover, and changes to nodes and settings.
 
-The monitor does what it has a word for. It has none for a copy made anew: the node is dropped and registered again.
+Each operation uses the monitor's own function if there is one. There is none for reseeding, so a reseeded
+node is dropped and registered again.
+
 Source: pg_auto_failover documentation, "Operating pg_auto_failover".
 """
 
@@ -37,12 +39,12 @@ NUDGE_S: Final = 1.0
 
 
 class PgAutoFailoverCluster(PgAutoFailoverServers):
-    """Servers under pg_auto_failover, with what can be asked of the monitor and of their keepers."""
+    """A pg_auto_failover cluster, with the operations that its monitor and keepers offer."""
 
     # leadership
 
     async def switchover(self, target: str | None) -> str:
-        """Have the monitor move the primary and return the new one. Raises ClusterError when it refuses."""
+        """Request a switchover from the monitor and return the new primary. Raises ClusterError if it refuses."""
         old = await self.primary()
         if old is None:
             raise ClusterError(
@@ -52,13 +54,13 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         return await self._move(old, target)
 
     async def failover(self, target: str | None) -> str:
-        """Have the monitor promote target, by default its own choice, with or without a primary."""
+        """Ask the monitor to promote ``target``, or a standby of its choice. The cluster need not have a primary."""
         return await self._move(await self.primary(), target)
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return why the monitor would not promote a standby.
+        """Return, for each standby that the monitor would not promote, the reason.
 
-        Source: pg_auto_failover's group_state_machine.c, BuildCandidateList.
+        Source: ``BuildCandidateList`` in pg_auto_failover's group_state_machine.c.
         """
         looks, rows = await asyncio.gather(self.look_at_all(), self.rows())
         known = {row.name: row for row in rows or ()}
@@ -87,7 +89,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         return reasons
 
     async def restart(self, node: str) -> None:
-        """Have a node's keeper restart its server. Raises ClusterError when it does not come back."""
+        """Restart a node's server through its keeper. Raises ClusterError if the server does not come back."""
         before = await self.started_at(node)
         host = self.lab.hosts[node]
         data = str(host.folder / "data")
@@ -112,21 +114,21 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
     # nodes and settings
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Write parameters to every node's own file and have the servers read it."""
+        """Write the parameters to each node's ``node.conf``, and reload the servers."""
         for node in self.spec.nodes:
             host = self.lab.hosts[node.name]
             known = {**POSTGRESQL.of(self.spec).parameters, **parameters}
             await host.put(settings.NODE_CONF, settings.node_conf(node, known).encode())
             with contextlib.suppress(
                 psycopg.Error, OSError, TimeoutError
-            ):  # it reads the file when it starts
+            ):  # a server that is down reads the file when it starts
                 async with await self.connect(node.name) as connection:
                     await connection.execute("SELECT pg_reload_conf()")
 
     async def set_sync(self) -> None:
-        """Set number-sync-standbys; the monitor refuses while the primary applies other settings."""
+        """Set ``number-sync-standbys``. This retries, because the monitor refuses while other changes are pending."""
         if len(self.spec.nodes) < 3:
-            return  # with fewer than two standbys it is 0 and can be nothing else
+            return  # with fewer than two standbys, the only valid value is 0
         wanted = settings.number_sync_standbys(self.spec)
 
         async def refused() -> str:
@@ -139,7 +141,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await wait_for(refused, SETTINGS_TIMEOUT_S, f"the monitor to set number-sync-standbys to {wanted}")
 
     async def reseed(self, node: str) -> None:
-        """Drop a standby, remove its data, and register it again: pg_autoctl then makes a base backup."""
+        """Drop a standby, delete its data and register it again, so that pg_autoctl takes a new base backup."""
         host = await self.require_reseedable(node)
         await self._drop(node)
         for place in ("data", "backup", "home"):
@@ -147,12 +149,12 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await self._join(self.node(node))
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Make a host for a node and have pg_autoctl copy the primary to it. Raises ClusterError, HostError."""
+        """Create a host for a node and let pg_autoctl clone the primary to it. Raises ClusterError or HostError."""
         await self.join_host(node)
         await self._join(node)
 
     async def remove_node(self, node: str) -> None:
-        """Stop a node in order, have the monitor and the primary forget it, and remove its host."""
+        """Shut a standby down cleanly, drop it from the monitor, and remove its host and its replication slots."""
         spec = self.spec
         if node in self.lab.hosts:
             await self.require_standby(node, "removed", must_be_on=False)
@@ -171,7 +173,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         self.spec = without_node(spec, node, primary or left[0])
 
     async def set_maintenance(self, node: str, on: bool) -> None:
-        """Have the monitor take a standby out and stop its server, or have it join again."""
+        """Put a standby into maintenance and stop its server, or end the maintenance and wait until it streams."""
         if on:
             await self.require_standby(node, "put into maintenance")
         row = next((row for row in await self.rows() or () if row.name == node), None)
@@ -190,14 +192,18 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
             await wait_for_with_logs(
                 not_out, MAINTENANCE_TIMEOUT_S, f"{node} to enter maintenance", self, [node]
             )
-            # Its keeper lets go of the server, and leaves what is to be done with it to whoever asked.
+            # In maintenance, the keeper stops managing the server but does not shut it down.
             install = keeper.find(self.spec.version, postgres_origin(self.spec))
             await PostgresServer(self.lab.hosts[node], install).stop(STOP_TIMEOUT_S)
         else:
             await self.wait_until_streaming(node)
 
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
-        """Return a standby's host. Raises ClusterError for the primary, without one, and without the monitor."""
+        """Return a standby's host.
+
+        Raises:
+            ClusterError: The node is the primary, the cluster has no primary, or the monitor is unreachable.
+        """
         view = await self.view()
         if await self.rows() is None:
             raise ClusterError(
@@ -207,7 +213,11 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         return self.standby_host(node, act, view.primary, *view.primaries, must_be_on=must_be_on)
 
     async def wait_until_streaming(self, node: str) -> None:
-        """Wait until a node streams. Its base backup waits for a checkpoint, which is slow unless it is asked for."""
+        """Wait until a node is a healthy secondary.
+
+        Its base backup waits for a spread checkpoint, so this forces checkpoints on the primary in the
+        meantime.
+        """
         nudged = now_ns()
 
         async def unmet() -> str:
@@ -225,7 +235,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
 
         await wait_for_with_logs(unmet, COPY_TIMEOUT_S, f"{node} to start streaming", self, [node])
 
-    # parts
+    # helpers
 
     async def _move(self, old: str | None, target: str | None) -> str:
         if target is not None and target == old:
@@ -257,7 +267,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await keeper.start(self.spec, host, keeper.node_words(self.spec, node, host.folder / "data"))
         await self.wait_until_streaming(node.name)
         await keeper.set_time_outs(self.spec, host)
-        await self.set_sync()  # the monitor raises it by itself when a second standby joins
+        await self.set_sync()  # the monitor raises number-sync-standbys when a second standby joins
         await self._wait_until_settings_applied()
 
     async def _wait_until_settings_applied(self) -> None:
@@ -272,7 +282,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await wait_for(unmet, SETTINGS_TIMEOUT_S, "the primary to apply its replication settings")
 
     async def _drop(self, node: str) -> int | None:
-        """Stop pg_autoctl on a node and have the monitor forget the node; returns the id it had there."""
+        """Stop pg_autoctl on a node and remove the node from the monitor. Return its id, or None if it had none."""
         row = next((row for row in await self.rows() or () if row.name == node), None)
         await self.stop_node(node)
         if row is None:
@@ -281,9 +291,9 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         return row.node_id
 
     async def _forget_slot(self, slot: str) -> None:
-        """Have the slot of a node that has left go: keepers drop it by themselves, and we do where they do not.
+        """Wait for the keepers to drop a removed node's replication slot, and drop it wherever they do not.
 
-        A node that does not answer has its keeper drop it once it is back.
+        Unreachable nodes are skipped. Their keepers drop the slot when they come back.
         """
         for node in self.spec.nodes:
             host = self.lab.hosts.get(node.name)

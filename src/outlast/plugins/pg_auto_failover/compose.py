@@ -1,4 +1,4 @@
-"""pg_auto_failover's monitor and nodes as containers: pg_autoctl runs each server, and makes standbys by itself."""
+"""Exports a pg_auto_failover cluster to Docker Compose. pg_autoctl runs each server and creates the standbys."""
 
 from __future__ import annotations
 
@@ -37,7 +37,11 @@ _PROGRAMS: Final = f"/usr/lib/postgresql/{POSTGRES_MAJOR}/bin"
 
 
 def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
-    """Return what the cluster brings. roles: passwords of the database's own roles."""
+    """Return the cluster's containers and configuration files.
+
+    Args:
+        roles: Maps further database roles to the variables that hold their passwords.
+    """
     passwords, data = {**PASSWORDS, **roles}, Path(DATA)
     of_monitor = {role: passwords[role] for role in (*SUPERUSER_PASSWORD, settings.MONITOR_USER)}
     of_nodes = {role: name for role, name in passwords.items() if role != settings.MONITOR_USER}
@@ -71,7 +75,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
 
 
 def _settings_script(spec: ClusterSpec) -> str:
-    """Return the commands for settings that ``pg_autoctl create`` has no option for."""
+    """Return a script that applies the settings for which ``pg_autoctl create`` has no option."""
     commands = [f"pg_autoctl config set {key} {value}" for key, value in keeper.time_out_words(spec)]
     if commands:
         commands.append("pg_autoctl reload")

@@ -1,6 +1,7 @@
-"""Reads containers of pg_auto_failover: its monitor, and nodes with their formation, priority and quorum.
+"""Imports pg_auto_failover containers: the monitor, and each node's formation, priority and quorum membership.
 
-Source: its documentation, "pg_autoctl create postgres" and "Multi-node Architectures"; register_node in its monitor.
+Source: its documentation, "pg_autoctl create postgres" and "Multi-node Architectures", and the monitor's
+``register_node`` function.
 """
 
 from __future__ import annotations
@@ -36,7 +37,10 @@ class PgAutoFailoverContainers:
     starts = r"pg_autoctl[ \t]+(?:create[ \t]+(?:monitor|postgres|coordinator|worker)|run|node[ \t]+run)"
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
-        """Return the monitor, or a node of the cluster that its monitor and formation name."""
+        """Classify the container as the monitor or as a node, or return None if it is neither.
+
+        A node's cluster is named after its formation, and also after its monitor if there are several.
+        """
         is_addressed = any(
             container.is_named_in(_monitor_host(other)) for other in project if other is not container
         )
@@ -44,7 +48,7 @@ class PgAutoFailoverContainers:
         found = container.find(r"\bpg_autoctl\b")
         joins = not found and "autoctl_node" in (
             container.option("monitor") or ""
-        )  # through an unseen entrypoint
+        )  # pg_autoctl runs in an entrypoint that is not visible here
         if not (found or joins or is_addressed or _NAME.search(words)):
             return None
         at = found.at if found else container.at
@@ -65,7 +69,7 @@ class PgAutoFailoverContainers:
         return ContainerRole(MANAGED + 1, at, cluster=str(cluster), name=container.name if joins else "")
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Take priorities, the synchronous mode and the monitor's timing."""
+        """Add the priorities, the synchronous mode, the server parameters and the timeouts to the draft."""
         for container, nodes in cluster.nodes.items():
             priority = _setting(container, "candidate-priority", "PG_AUTOCTL_CANDIDATE_PRIORITY")
             if priority and not (re.fullmatch("[0-9]{1,3}", priority) and int(priority) <= 100):
@@ -122,7 +126,10 @@ def _monitor_host(container: Container) -> str:
 
 
 def _take_sync(cluster: ContainerCluster, draft: Draft) -> None:
-    """Take the mode that the monitor arrives at: it raises number_sync_standbys to 1 when a second standby joins."""
+    """Import the effective synchronous mode.
+
+    Unless ``number_sync_standbys`` is set explicitly, the monitor raises it to 1 when a second standby joins.
+    """
     quorum = {
         container: _setting(container, "replication-quorum", "PG_AUTOCTL_REPLICATION_QUORUM")
         for container in cluster.nodes

@@ -1,4 +1,4 @@
-"""pg_auto_failover, by its monitor's own codes."""
+"""The Grafana dashboard for pg_auto_failover, which shows the health and the states that the monitor reports."""
 
 from __future__ import annotations
 

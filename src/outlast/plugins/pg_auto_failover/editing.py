@@ -14,10 +14,10 @@ from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
 
 
 class AutoctlEditor(ConfigEditor):
-    """It edits no file."""
+    """Produces only commands, and edits no file."""
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Use pg_autoctl, and ALTER SYSTEM on the monitor."""
+        """Return the pg_autoctl commands, and the ALTER SYSTEM statements for the monitor, that apply a change."""
         steps = _sync_steps(change) if change.changes_sync else []
         for path, value in change.below("nodes").items():
             if path[1:] == ("priority",):
@@ -29,7 +29,8 @@ class AutoctlEditor(ConfigEditor):
         ]:
             steps += [f"On the monitor, run: {one}" for one in (*commands, "SELECT pg_reload_conf();")]
         if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
-            # An isolated primary must give up before the monitor replaces it, also between these two steps.
+            # An isolated primary must demote itself before the monitor replaces it. This order keeps that
+            # true while only one of the two steps has been applied.
             old_s, new_s = (
                 settings.pace(spec)["network_partition_timeout"] for spec in (change.before, change.after)
             )
@@ -41,7 +42,11 @@ class AutoctlEditor(ConfigEditor):
 
 
 def _sync_steps(change: SettingsChange) -> list[str]:
-    """The monitor refuses a number that the voting nodes cannot meet, so the order matters."""
+    """Return the commands that change the synchronous mode.
+
+    Their order matters, because the monitor rejects a ``number-sync-standbys`` that the quorum cannot
+    satisfy.
+    """
     number = f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(change.after)}"
     names = [node.name for node in change.before.nodes if node.role != "read-only"]
     votes = [f"pg_autoctl set node replication-quorum --name {name}" for name in names]

@@ -1,16 +1,17 @@
-"""Env files: the profiles ``.env.test`` and ``.env.prod`` of the pg_auto_failover lab.
+"""Reads env files, such as the ``.env.test`` and ``.env.prod`` profiles of the pg_auto_failover lab.
 
-    LOAD_SCHEMA, LOAD_TEST_DATA     make the healthcare schema; fill it with sample rows
-    APP_USER, APP_PASSWORD          the application's role; without a password one is generated per lab
-    POSTGRES_PASSWORD               the superuser's; generated per lab when missing
-    PG_HBA_CIDR                     who may connect: a pg_hba line on every node
-    PG_AUTOCTL_HEARTBEAT_INTERVAL   seconds between the monitor's health checks
-    PG_AUTOCTL_<SETTING>            a setting of the monitor or the keepers, in its own unit: …_PRIMARY_DEMOTE_TIMEOUT
-    PG_AUTOCTL_DEBUG                handed to pg_autoctl, which knows no other that a lab does not set itself
+    LOAD_SCHEMA, LOAD_TEST_DATA     Whether to create the healthcare schema, and to load sample rows.
+    APP_USER, APP_PASSWORD          The application's role. By default, each lab generates a password.
+    POSTGRES_PASSWORD               The superuser's password. By default, each lab generates one.
+    PG_HBA_CIDR                     A network that may connect. It becomes a pg_hba line on every node.
+    PG_AUTOCTL_HEARTBEAT_INTERVAL   The seconds between the monitor's health checks.
+    PG_AUTOCTL_<SETTING>            A monitor or keeper setting in its own unit, such as
+                                    PG_AUTOCTL_PRIMARY_DEMOTE_TIMEOUT.
+    PG_AUTOCTL_DEBUG                Passed to pg_autoctl. The lab sets pg_autoctl's other options itself.
 
-The syntax is that of a shell's assignments without the shell: nothing is expanded, so that a password may
-hold a ``$``. Passwords never reach a ClusterSpec, a repr or an error. Other programs often share the file,
-so a key that is not listed here gets a note.
+The syntax is that of shell assignments, but nothing is expanded, so a password may contain ``$``. Passwords
+never appear in a ClusterSpec, a repr or an error. Other programs often share the file, so an unknown key
+causes a warning instead of an error.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ _HEARTBEAT = "PG_AUTOCTL_HEARTBEAT_INTERVAL"
 _DEBUG = "PG_AUTOCTL_DEBUG"
 _KNOWN = (*_KEYS, *_AUTOCTL, _HEARTBEAT, _DEBUG)
 _NEAR_MISS = 0.8
-"""The similarity from which a key may be a misspelling: APP_USR is above it, APP_PORT below."""
+"""The similarity at which a key counts as a likely misspelling. APP_USR is above it, and APP_PORT is below."""
 _SWITCH = {
     "true": True,
     "on": True,
@@ -54,7 +55,11 @@ _SWITCH = {
 
 @dataclass(frozen=True, slots=True)
 class EnvSettings:
-    """What an env file sets, None where it says nothing. notes: warnings about unused keys. Its repr has no secret."""
+    """The settings of an env file. A field is None if the file does not set it. The repr omits secrets.
+
+    Attributes:
+        notes: Warnings about unused keys.
+    """
 
     load_schema: bool | None = None
     load_test_data: bool | None = None
@@ -67,7 +72,7 @@ class EnvSettings:
     notes: tuple[str, ...] = ()
 
     def applied_to(self, spec: ClusterSpec) -> ClusterSpec:
-        """Return the cluster with these settings, passwords aside: those go to the lab's credentials."""
+        """Return ``spec`` with these settings applied, except for the passwords, which go to the lab's credentials."""
         if self.app_user is not None:
             spec = replace(spec, user=self.app_user)
         if self.load_schema is not None:
@@ -88,13 +93,13 @@ class EnvSettings:
         return replace(spec, environment={**spec.environment, **self.environment})
 
     def passwords(self, user: str, superuser: str) -> dict[str, str]:
-        """Return the passwords that the file sets, by user. user: the application's."""
+        """Return the passwords that the file sets, by role. ``user`` is the application's role."""
         chosen = {user: self.app_password, superuser: self.postgres_password}
         return {name: password for name, password in chosen.items() if password is not None}
 
 
 def load_env_file(path: str | Path) -> EnvSettings:
-    """Return the settings in an env file. Raises ConfigError naming file, key and line, never a value."""
+    """Read an env file. Raises ConfigError with the file, the key and the line, but never with the value."""
     values = parse_env(read_text(Path(path)), file=str(path), wanted=_KNOWN)
     for key, (value, line) in values.items():
         placeholder = placeholder_in(value)
@@ -132,7 +137,7 @@ def _unused(values: _Values, file: str) -> tuple[str, ...]:
 
 
 def _autoctl(values: _Values, file: str) -> dict[str, int]:
-    """Return the settings of monitor and keepers by their own names."""
+    """Return the monitor and keeper settings, under pg_auto_failover's names for them."""
     settings = {}
     for key, (value, line) in values.items():
         if key not in _AUTOCTL and key != _HEARTBEAT:

@@ -1,7 +1,6 @@
-"""pg_auto_failover as the exporter sees it: the monitor's own table of nodes.
+"""The exporter's probe for pg_auto_failover, which reads the monitor's table of nodes.
 
-The numeric state codes are defined by Outlast. The states are those of pg_auto_failover's
-"Failover State Machine".
+The states are those of pg_auto_failover's "Failover State Machine". Outlast defines their numeric codes.
 """
 
 from __future__ import annotations
@@ -45,11 +44,11 @@ STATE_CODES: Final[Mapping[str, int]] = {
         )
     )
 }
-"""A state that is none of these, or not known, is UNKNOWN."""
+"""The numeric code of each state. Any other state, or a missing one, has the code ``UNKNOWN``."""
 
 UNKNOWN: Final = -1
 SILENT_S: Final = 5.0
-"""A keeper reports once a second; one that has not for so long does not work."""
+"""A keeper reports once a second. It counts as down if it has not reported for this long."""
 
 _QUERY: Final = """
 SELECT nodename, reportedstate::text, health, candidatepriority, extract(epoch FROM now() - reporttime)::float8
@@ -58,7 +57,7 @@ FROM pgautofailover.node WHERE goalstate <> 'dropped'
 
 
 class PgAutoFailoverProbe:
-    """Asks the monitor, over one connection that is kept."""
+    """Queries the monitor over one persistent connection."""
 
     def __init__(self, config: ExporterConfig) -> None:
         self._config = config
@@ -67,7 +66,7 @@ class PgAutoFailoverProbe:
         )
 
     async def sample(self) -> Mapping[str, ManagerSample]:
-        """Return what the monitor holds of each node; while it is away nothing is known of any."""
+        """Return the monitor's view of each node. While the monitor is unreachable, every node is unknown."""
         rows: dict[str, ManagerSample] = {}
         with contextlib.suppress(psycopg.Error, OSError):
             for row in await self._probe.rows(_QUERY):
@@ -77,7 +76,12 @@ class PgAutoFailoverProbe:
 
 
 def manager_sample(state: str, health: int, priority: int, silent_s: float) -> ManagerSample:
-    """Return what one row of the monitor's table says. health: the monitor's −1, 0 or 1."""
+    """Convert one row of the monitor's table to a sample.
+
+    Args:
+        health: The monitor's health code: -1 for unknown, 0 for unhealthy, 1 for healthy.
+        silent_s: The time since the node's keeper last reported.
+    """
     return ManagerSample(
         is_up=silent_s < SILENT_S,
         state=state,

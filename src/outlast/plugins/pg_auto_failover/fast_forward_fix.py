@@ -1,14 +1,20 @@
-"""What lets pg_autoctl 2.0 promote a candidate that has fetched missing WAL from another standby (``fast_forward``).
+"""A workaround that lets pg_autoctl 2.0 promote a candidate after it has fetched WAL from another standby.
 
-By itself it cannot with PostgreSQL 13 or newer. It gives the candidate the end of that WAL as recovery_target_lsn,
-where no record begins, so the target never counts as reached; and it removes standby.signal before it promotes. The
-server then ends ("recovery ended before configured recovery target was reached"; without the target, "could not remove
-file standby.signal"), pg_autoctl starts it again, and it takes writes on the old timeline, the old primary's.
+Without it, promotion after ``fast_forward`` fails on PostgreSQL 13 and newer, for two reasons:
 
-Two things mend it, both where pg_autoctl calls PostgreSQL: a server that is given such a target is started without it
-(a ``-c`` beats the file), and a pg_ctl puts the signal file back before it promotes a server that is still in recovery.
-An empty recovery_target_lsn in postgresql.conf would not do: it clashes with the other target that pg_autoctl sets
-before a rewind. Source: PostgreSQL's xlogrecovery.c and xlog.c, StartupXLOG.
+- pg_autoctl sets ``recovery_target_lsn`` to the end of the fetched WAL. No record starts there, so the target
+  is never reached, and the server exits with "recovery ended before configured recovery target was reached".
+- pg_autoctl removes ``standby.signal`` before it promotes. Even without the target, the server then exits
+  with "could not remove file standby.signal".
+
+pg_autoctl restarts the server, which then accepts writes on the old primary's timeline.
+
+The workaround wraps two programs that pg_autoctl calls. The ``postgres`` wrapper clears the target with
+``-c``, which overrides the configuration file. The ``pg_ctl`` wrapper restores the signal file before it
+promotes a server that is still in recovery. An empty ``recovery_target_lsn`` in postgresql.conf would not
+work, because it conflicts with the other recovery target that pg_autoctl sets before a rewind.
+
+Source: PostgreSQL's xlogrecovery.c, and ``StartupXLOG`` in xlog.c.
 """
 
 from __future__ import annotations
@@ -21,7 +27,10 @@ from outlast.plugins.pg_auto_failover import settings
 from outlast.plugins.postgres.builds.install import PostgresInstall
 
 FOLDER: Final = "pg-bin"
-"""On each host: PostgreSQL's programs as links, for pg_autoctl takes all of them from where it finds pg_ctl."""
+"""The directory on each host that holds the wrappers.
+
+It also holds links to PostgreSQL's other programs, because pg_autoctl looks for all of them next to pg_ctl.
+"""
 
 PG_CTL: Final = """\
 #!/bin/sh
@@ -58,7 +67,10 @@ OURS: Final = {"pg_ctl": PG_CTL, "postgres": POSTGRES}
 
 
 async def programs(spec: ClusterSpec, host: Host, install: PostgresInstall) -> str:
-    """Return the folder in which pg_autoctl on a host is to find PostgreSQL's programs; makes it where it is ours."""
+    """Return the directory in which pg_autoctl should find PostgreSQL's programs on a host.
+
+    If the workaround is enabled, this is the wrappers' directory, which is created on first use.
+    """
     if not settings.pace(spec)["mend_fast_forward"]:
         return str(install.bin_dir)
     folder = host.folder / FOLDER
@@ -69,11 +81,13 @@ async def programs(spec: ClusterSpec, host: Host, install: PostgresInstall) -> s
             link = folder / program.name
             if program.name not in OURS and not link.is_symlink():
                 link.symlink_to(program)
-        for name, script in sorted(OURS.items(), reverse=True):  # pg_ctl last: it is what is looked for
+        for name, script in sorted(
+            OURS.items(), reverse=True
+        ):  # pg_ctl last: it marks the directory as complete
             await host.put(f"{FOLDER}/{name}", (script % _quoted(str(install.bin_dir))).encode(), 0o755)
     return str(folder)
 
 
 def _quoted(path: str) -> str:
-    """Return a path as one word of sh."""
+    """Quote a path for the shell."""
     return "'" + path.replace("'", "'\\''") + "'"

@@ -1,4 +1,4 @@
-"""pg_autoctl on a host: found, made ready to run, started. The monitor's host has one too."""
+"""Finds, configures and runs pg_autoctl on a host, for both the data nodes and the monitor."""
 
 from __future__ import annotations
 
@@ -30,9 +30,13 @@ _LIBRARY: Final = "pgautofailover"
 
 
 def find(version: int | None, origin: Origin = None) -> PostgresInstall:
-    """Return the newest PostgreSQL, of that major version, that has the monitor's extension.
+    """Return the newest PostgreSQL installation that has the monitor's extension.
 
-    Raises UnavailableError that says what is missing.
+    Args:
+        version: The required major version, or None for any.
+
+    Raises:
+        UnavailableError: No installation matches.
     """
     able = [candidate for candidate in installed(origin) if candidate.has_library(_LIBRARY)]
     for install in able:
@@ -47,7 +51,7 @@ def find(version: int | None, origin: Origin = None) -> PostgresInstall:
 
 
 def monitor_words(spec: ClusterSpec, data: Path) -> list[str]:
-    """Return the arguments that make and run the monitor, with its files in data."""
+    """Return the pg_autoctl arguments that create and run the monitor in the data directory ``data``."""
     return [
         "create",
         "monitor",
@@ -59,7 +63,7 @@ def monitor_words(spec: ClusterSpec, data: Path) -> list[str]:
 
 
 def node_words(spec: ClusterSpec, node: NodeSpec, data: Path) -> list[str]:
-    """Return the arguments that register a data node and run its keeper, with the server's files in data."""
+    """Return the pg_autoctl arguments that register a node and run its keeper on the data directory ``data``."""
     return [
         "create",
         "postgres",
@@ -85,7 +89,10 @@ def node_words(spec: ClusterSpec, node: NodeSpec, data: Path) -> list[str]:
 
 
 def _common_words(spec: ClusterSpec, data: Path) -> list[str]:
-    """Return what monitor and nodes share. pg_hba.conf is ours: pg_autoctl's own lines would trust."""
+    """Return the arguments that the monitor and the nodes share.
+
+    Outlast writes pg_hba.conf itself, because pg_autoctl's rules would use ``trust`` authentication.
+    """
     own, trusted = (str(data.parent / path) for path in (certificates.POSTGRES_PEM, certificates.TRUSTED))
     tls = ["--ssl-mode", "verify-full", "--ssl-ca-file", trusted, "--server-cert", own, "--server-key", own]
     return [
@@ -99,12 +106,12 @@ def _common_words(spec: ClusterSpec, data: Path) -> list[str]:
 
 
 def run_words(host: Host) -> list[str]:
-    """Return the arguments that run what was created before, as at any boot."""
+    """Return the pg_autoctl arguments that run an existing node or monitor, as after a reboot."""
     return ["run", "--pgdata", str(host.folder / "data")]
 
 
 async def start(spec: ClusterSpec, host: Host, arguments: Sequence[str]) -> None:
-    """Make a host ready and start pg_autoctl on it; it starts the server by itself."""
+    """Prepare a host and start pg_autoctl on it. pg_autoctl then starts PostgreSQL."""
     program, install = program_of(spec, PROCESS), find(spec.version, postgres_origin(spec))
     await _make_ready(host)
     await host.spawn(
@@ -117,12 +124,12 @@ async def start(spec: ClusterSpec, host: Host, arguments: Sequence[str]) -> None
 async def command(
     spec: ClusterSpec, host: Host, *arguments: str, timeout_s: float = COMMAND_TIMEOUT_S
 ) -> Completed:
-    """Run a pg_autoctl command on a host to its end. Raises ClusterError with its words when it fails."""
+    """Run a pg_autoctl command on a host and wait for it. Raises ClusterError with its output if it fails."""
     program, install = program_of(spec, PROCESS), find(spec.version, postgres_origin(spec))
     env = {
         **await _environment(spec, host, install),
         "PG_AUTOCTL_DEBUG": "1",
-    }  # without it some commands are hidden
+    }  # some commands are hidden without PG_AUTOCTL_DEBUG
     done = await host.run(
         Program(PROCESS, [program, *arguments], LOG, env=env, uid=POSTGRES_UID), timeout_s=timeout_s
     )
@@ -133,7 +140,7 @@ async def command(
 
 
 def time_out_words(spec: ClusterSpec) -> list[tuple[str, str]]:
-    """Return the keepers' time-outs that differ from their own defaults, as its configuration names them."""
+    """Return the keeper timeouts that differ from the defaults, as keys and values for ``pg_autoctl config set``."""
     told = settings.pace(spec)
     return [
         (f"timeout.{key}", str(told[key])) for key, default in KEEPER_DEFAULTS.items() if told[key] != default
@@ -141,7 +148,7 @@ def time_out_words(spec: ClusterSpec) -> list[tuple[str, str]]:
 
 
 async def set_time_outs(spec: ClusterSpec, host: Host) -> None:
-    """Give a host's keeper its time-outs; it reads them again at once."""
+    """Set the timeouts of a host's keeper, and reload it."""
     data = str(host.folder / "data")
     time_outs = time_out_words(spec)
     for key, value in time_outs:
@@ -151,9 +158,12 @@ async def set_time_outs(spec: ClusterSpec, host: Host) -> None:
 
 
 def rejoined_by(log: Path) -> list[str]:
-    """Return how a node has come back to its cluster after failovers, in order: ``pg_rewind`` or ``pg_basebackup``.
+    """Return the method, ``pg_rewind`` or ``pg_basebackup``, of each attempt that a node made to rejoin, in order.
 
-    log: its pg_autoctl.log. A rewind that fails is followed by a base backup without anyone being told.
+    If a rewind fails, pg_autoctl silently falls back to a base backup.
+
+    Args:
+        log: The node's pg_autoctl.log.
     """
     try:
         text = log.read_text(errors="replace")
@@ -168,24 +178,24 @@ async def _environment(spec: ClusterSpec, host: Host, install: PostgresInstall) 
         **dict(spec.environment),
         "PATH": f"{await fast_forward_fix.programs(spec, host, install)}:/usr/bin:/bin",
         "HOME": str(host.folder / "home"),
-        "XDG_RUNTIME_DIR": settings.SOCKET_DIR,  # emptied by a boot, as pid files must be
+        "XDG_RUNTIME_DIR": settings.SOCKET_DIR,  # a reboot empties it, which removes stale pid files
         "PGPASSFILE": str(host.folder / PASSFILE),
         "PGUSER": SUPERUSER,
     }
 
 
 async def _make_ready(host: Host) -> None:
-    """Make what a boot has emptied, and take away what it has made wrong."""
+    """Create the directories that pg_autoctl needs, and remove a stale postmaster.pid from before a reboot."""
     (host.folder / "home").mkdir(mode=0o700, exist_ok=True)
     await host.run(Program("mkdir", ["mkdir", "-p", settings.SOCKET_DIR], LOG), timeout_s=COMMAND_TIMEOUT_S)
     await _drop_stale_lock(host)
 
 
 async def _drop_stale_lock(host: Host) -> None:
-    """Remove the lock file of a server that the last boot has ended.
+    """Remove postmaster.pid if its process is no longer a PostgreSQL server.
 
-    A host numbers its processes anew at each boot, and so few run on it that the old server's number is soon another's:
-    pg_autoctl would take itself for the server.
+    Process ids restart at each boot. A host runs so few processes that the old id is soon reused, and
+    pg_autoctl could mistake itself for the server.
     """
     lock = host.folder / "data/postmaster.pid"
     try:

@@ -1,6 +1,6 @@
-"""The monitor's database: what it says of each node, and what it can be asked to do.
+"""A client of the monitor's database, which reads the nodes' states and requests changes.
 
-The functions are those that pg_autoctl itself calls, as the same role.
+It calls the same SQL functions as pg_autoctl, and uses the same role.
 """
 
 from __future__ import annotations
@@ -25,18 +25,22 @@ FROM pgautofailover.node WHERE goalstate <> 'dropped' ORDER BY nodeid
 """
 
 OUT: Final = frozenset(("maintenance", "prepare_maintenance", "wait_maintenance"))
-"""The monitor's words for a node that is out, or on its way."""
+"""The states of a node that is in maintenance or is entering it."""
 
 WRITES: Final = frozenset(("single", "primary", "wait_primary", "join_primary", "apply_settings"))
-"""States in which a node takes writes."""
+"""The states in which a node accepts writes."""
 
 
 @dataclass(frozen=True, slots=True)
 class MonitorRow:
-    """What the monitor holds of one node.
+    """The monitor's record of one node.
 
-    state: as the node reported it last; assigned: where the monitor wants it. health: 1 its server answers, 0 it does
-    not, −1 not looked yet. silent_s: seconds since its last report.
+    Attributes:
+        state: The state that the node last reported.
+        assigned: The goal state that the monitor has assigned to it.
+        health: 1 if its server responds, 0 if it does not, and -1 if it has not been checked yet.
+        votes: Whether it is in the replication quorum.
+        silent_s: The time since its last report.
     """
 
     name: str
@@ -52,7 +56,7 @@ class MonitorRow:
 
     @property
     def is_settled(self) -> bool:
-        """Whether it is where the monitor wants it."""
+        """Whether the node has reached its assigned state."""
         return self.state == self.assigned
 
 
@@ -65,14 +69,14 @@ class Monitor:
         self.name = settings.monitor(spec).name
 
     async def rows(self, timeout_s: float = 2.0) -> tuple[MonitorRow, ...]:
-        """Return what it says of every node. Raises OSError or psycopg.Error when it does not answer."""
+        """Return the record of every node. Raises OSError or psycopg.Error if the monitor is unreachable."""
         connection = await self._connect(timeout_s)
         async with connection:
             cursor = await connection.execute(_STATE)
             return tuple(MonitorRow(*row) for row in await cursor.fetchall())
 
     async def ask(self, function: str, *arguments: str | int | bool, timeout_s: float = 10.0) -> None:
-        """Call one of its functions. Raises ClusterError with its own words when it refuses or does not answer."""
+        """Call a ``pgautofailover`` function. Raises ClusterError if the call fails or the monitor is unreachable."""
         places = ", ".join(["%s"] * len(arguments))
         try:
             connection = await self._connect(timeout_s)

@@ -1,4 +1,4 @@
-"""Where the exporter finds the monitor, and how it logs in."""
+"""Adds the monitor's address, database and user to the exporter's configuration."""
 
 from __future__ import annotations
 

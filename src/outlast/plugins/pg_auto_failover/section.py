@@ -12,7 +12,7 @@ from outlast.config.fields import Parameter
 from outlast.config.sections import ClusterSection
 
 MONITOR_DATABASE: Final = "pg_auto_failover"
-"""Where the monitor keeps what it knows."""
+"""The database in which the monitor stores its state."""
 
 MONITOR_DEFAULTS: Final[Mapping[str, int]] = {
     "health_check_period": 5000,
@@ -25,7 +25,7 @@ MONITOR_DEFAULTS: Final[Mapping[str, int]] = {
     "promote_wal_log_threshold": 16777216,
     "enable_sync_wal_log_threshold": 16777216,
 }
-"""Milliseconds, bytes, a count."""
+"""The monitor's defaults. Durations are in milliseconds, and WAL thresholds are in bytes."""
 
 KEEPER_DEFAULTS: Final[Mapping[str, int]] = {
     "network_partition_timeout": 20,
@@ -34,7 +34,7 @@ KEEPER_DEFAULTS: Final[Mapping[str, int]] = {
     "postgresql_restart_failure_timeout": 20,
     "postgresql_restart_failure_max_retries": 3,
 }
-"""Seconds, a count."""
+"""The keepers' defaults. Durations are in seconds."""
 
 PG_AUTO_FAILOVER: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "pg_auto_failover",

@@ -1,4 +1,4 @@
-"""The servers of a pg_auto_failover cluster: what they and the monitor show, and how their processes are run."""
+"""The status of a pg_auto_failover cluster, and the control of its processes."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ STOP_TIMEOUT_S: Final = 60.0
 
 
 class PgAutoFailoverServers(OperableServers):
-    """PostgreSQL nodes, a keeper beside each, and the monitor that decides for them."""
+    """The PostgreSQL nodes, their keepers and the monitor."""
 
     _config_files = (*OperableServers._config_files, "*.conf", "home/.config/**/pg_autoctl.cfg")
 
@@ -38,13 +38,13 @@ class PgAutoFailoverServers(OperableServers):
         self.model: OutageModel = settings.outage_model(spec)
         self.monitor = Monitor(lab, spec, credentials)
         self._may_restart: set[str] = set()
-        """During bring-up: the nodes whose pg_autoctl may still exit once."""
+        """The nodes whose pg_autoctl is restarted once if it exits while the cluster is being deployed."""
         self._joining = contextlib.ExitStack()
 
-    # looking
+    # status
 
     async def view(self) -> ClusterView:
-        """Return what every node and the monitor show now, all asked at once."""
+        """Probe all nodes and the monitor concurrently, and return the state of the cluster."""
         looks, rows = await asyncio.gather(self.look_at_all(), self.rows())
         primary = self.newest_primary({name: shown for name, (shown, _) in looks.items()})
         said = {state.address: state for state in looks[primary][1]} if primary else {}
@@ -83,14 +83,14 @@ class PgAutoFailoverServers(OperableServers):
         return MONITOR_DATABASE
 
     async def leader_record(self) -> str | None:
-        """Return the node that the monitor wants to take writes. Raises OSError when it does not answer."""
+        """Return the node to which the monitor has assigned a writable state. Raises OSError if it is unreachable."""
         rows = await self.rows()
         if rows is None:
             raise ConnectionError(f"{self.monitor.name} is unreachable")
         return next((row.name for row in rows if row.assigned in WRITES), None)
 
     async def rows(self) -> tuple[MonitorRow, ...] | None:
-        """Return what the monitor says of each node, None when it does not answer."""
+        """Return the monitor's record of each node, or None if the monitor is unreachable."""
         try:
             async with asyncio.timeout(2.5):
                 return await self.monitor.rows()
@@ -98,7 +98,7 @@ class PgAutoFailoverServers(OperableServers):
             return None
 
     async def in_maintenance(self) -> frozenset[str]:
-        """Return the nodes that the monitor knows to be out."""
+        """Return the nodes that are in maintenance, or are entering it, according to the monitor."""
         return frozenset(row.name for row in await self.rows() or () if row.assigned in OUT)
 
     def log_files(self, node: str) -> Mapping[str, Path]:
@@ -109,12 +109,12 @@ class PgAutoFailoverServers(OperableServers):
     # processes
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
-        """Return what the server and pg_autoctl read on a node's host."""
+        """Return the configuration files to write to a node's host, by path."""
         conf = settings.node_conf(node, POSTGRESQL.of(self.spec).parameters)
         return {**super().node_files(node, host), settings.NODE_CONF: conf.encode()}
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return what process_ids can find on a node, the monitor's host too."""
+        """Return the process names that ``process_ids`` accepts. They are the same on the monitor's host."""
         return (keeper.PROCESS, POSTGRES)
 
     async def process_ids(self, node: str, process: str) -> list[int]:
@@ -122,20 +122,20 @@ class PgAutoFailoverServers(OperableServers):
         return await super().process_ids(node, process if process == POSTGRES else keeper.PROCESS)
 
     async def start_node(self, node: str) -> None:
-        """Run pg_autoctl on a node where it does not run, as a machine's init would; it starts the server."""
+        """Start pg_autoctl on a node unless it is running, as an init system would. pg_autoctl starts PostgreSQL."""
         if not await self.process_ids(node, keeper.PROCESS):
             host = self.lab.hosts[node]
             await keeper.start(self.spec, host, keeper.run_words(host))
 
     async def stop_node(self, node: str) -> None:
-        """Stop pg_autoctl on a node in order, and with it its server."""
+        """Shut pg_autoctl down cleanly on a node, which also stops its server."""
         if self.lab.hosts[node].is_on:
             await self.end_processes(node, keeper.PROCESS, self.process_names(node), STOP_TIMEOUT_S)
 
-    # parts
+    # helpers
 
     def _missing(self, nodes: Sequence[NodeView], primary: str | None) -> str:
-        """Say what keeps the cluster from being whole; "" when nothing does."""
+        """Return why the cluster is not healthy, or "" if it is."""
         if trouble := leadership_trouble(nodes, primary):
             return trouble
         out = {node.name for node in nodes if node.assigned_state in OUT}

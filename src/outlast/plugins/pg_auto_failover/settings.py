@@ -1,4 +1,4 @@
-"""What pg_auto_failover is told. Source: its documentation, "Configuring pg_auto_failover"."""
+"""Builds pg_auto_failover's configuration. Source: its documentation, "Configuring pg_auto_failover"."""
 
 from __future__ import annotations
 
@@ -20,24 +20,30 @@ from outlast.systems.base import OutageModel
 FORMATION: Final = "default"
 GROUP: Final = 0
 MONITOR_USER: Final = "autoctl_node"
-"""The role as which keepers, and we, speak to the monitor."""
+"""The role with which the keepers and Outlast connect to the monitor."""
 
 REPLICATOR: Final = "pgautofailover_replicator"
 HEALTH_USER: Final = "pgautofailover_monitor"
-"""The role of the monitor's health checks. Its password is its name, fixed in the monitor's code, so it is no secret:
-the role may do nothing and may come from the monitor's address alone."""
+"""The role of the monitor's health checks.
+
+The monitor hard-codes the role's name as its password, so the password is not secret. The role therefore has
+no privileges, and may connect only from the monitor's address.
+"""
 
 SOCKET_DIR: Final = "/run/postgresql"
-"""Where Debian's pg_autoctl looks for the server's socket, whatever it is told."""
+"""Debian's pg_autoctl always looks for the server's socket here, regardless of its configuration."""
 
 NODE_CONF: Final = "node.conf"
-"""Beside the data directory, for base backups and rewinds copy what is in it: what one node alone is told."""
+"""The file with one node's own parameters.
+
+It is outside the data directory, because base backups and rewinds overwrite the files in there.
+"""
 
 PRIORITY_DEFAULT: Final = 50
 MARGIN_S: Final = 7.0  # 5 s for the state transitions, and 2 s for a client's connect timeout
 
 OUR_DEFAULTS: Final[Mapping[str, int]] = {"mend_fast_forward": 1}
-"""What is ours to set. mend_fast_forward: 0 leaves pg_autoctl as it is, see fast_forward_fix.py."""
+"""The settings that Outlast adds. ``mend_fast_forward: 0`` disables the workaround in ``fast_forward_fix.py``."""
 
 FAST: Final[Mapping[str, int]] = {
     "health_check_period": 500,
@@ -49,22 +55,32 @@ FAST: Final[Mapping[str, int]] = {
     "startup_grace_period": 1000,
     "network_partition_timeout": 2,
 }
-"""Tighter than this, nothing gets faster: keepers look once a second."""
+"""The timeouts of the ``fast`` profile. Shorter ones gain nothing, because keepers poll once a second."""
 
 BRING_UP: Final[Mapping[str, int]] = {"health_check_period": 200}
-"""While a cluster is brought up, whatever the profile: nodes join once the monitor has seen them healthy."""
+"""Overrides that apply during deployment, in every profile. A node joins only after a successful health check."""
 
 MONITOR_CONF: Final = "monitor.conf"
-"""The monitor's own settings, beside its data directory: rewritten once the cluster is up."""
+"""The file with the ``pgautofailover.*`` settings, next to the monitor's data directory.
+
+It is rewritten without the ``BRING_UP`` overrides once the cluster is up.
+"""
 
 FAST_URI: Final = "&tcp_user_timeout=1000&keepalives_idle=1&keepalives_interval=1&keepalives_count=1"
-"""How a keeper's connection to the monitor hears within a second that it is cut off; by the kernel's own time-outs it
-waits for a quarter of an hour, and demotes nobody meanwhile (tcp(7), TCP_USER_TIMEOUT)."""
+"""Connection options with which a keeper notices within a second that it is cut off from the monitor.
+
+With the kernel's default timeouts, the keeper would block for about 15 minutes, and would not demote its
+primary during that time. See ``TCP_USER_TIMEOUT`` in tcp(7).
+"""
 
 FAST_PARAMETERS: Final[Mapping[str, str]] = {"wal_sender_timeout": "5s"}
-"""A primary gives itself up only when no standby is connected any more, and only when one still was at its keeper's
-first look after the loss of the monitor, two seconds or three after a cut. A shorter time-out, or a short tcp_retries2,
-which ends these connections as soon as the monitor's, makes it stay primary for ever."""
+"""The server parameters of the ``fast`` profile. Do not shorten ``wal_sender_timeout``.
+
+An isolated primary demotes itself once no standby is connected, but only if a standby was still connected at
+the keeper's first check after it lost the monitor. That check comes 2 to 3 s after the partition starts. With
+a shorter timeout, the node stays primary forever. The same happens with a small ``tcp_retries2``, which
+closes the standbys' connections as early as the monitor's.
+"""
 
 
 def monitor(spec: ClusterSpec) -> ServiceSpec:
@@ -73,7 +89,7 @@ def monitor(spec: ClusterSpec) -> ServiceSpec:
 
 
 def pace(spec: ClusterSpec) -> dict[str, int]:
-    """Return all time-outs of monitor and keepers: the person's own over the profile's over the defaults."""
+    """Return all monitor and keeper settings. User settings override the profile, which overrides the defaults."""
     own = {key: int(str(value)) for key, value in PG_AUTO_FAILOVER.of(spec).items()}
     return {
         **MONITOR_DEFAULTS,
@@ -85,7 +101,7 @@ def pace(spec: ClusterSpec) -> dict[str, int]:
 
 
 def illegal(spec: ClusterSpec) -> str:
-    """Say what pg_auto_failover would not do as written; "" when all is well."""
+    """Return why pg_auto_failover cannot run ``spec`` as written, or "" if it can."""
     known = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS, **OUR_DEFAULTS}
     for key, value in PG_AUTO_FAILOVER.of(spec).items():
         if key not in known:
@@ -123,24 +139,26 @@ def voters(spec: ClusterSpec) -> list[NodeSpec]:
 
 
 def number_sync_standbys(spec: ClusterSpec) -> int:
-    """Return what the formation is told.
+    """Return the formation's ``number-sync-standbys``.
 
-    0: writes wait for one standby, as long as one is healthy. More: they wait for that many whatever happens, and
-    stop when fewer are left. Any voting standby counts, so ``quorum`` is ``strict``. With sync off no node has a
-    vote (replication-quorum false) and writes wait for nobody.
+    With 0, commits wait for one standby as long as one is healthy. With a higher number, commits always wait
+    for that many standbys, and block if fewer are left. Any standby in the quorum counts, so ``quorum`` and
+    ``strict`` are the same. With ``sync: off``, every node has ``replication-quorum false``, and commits do
+    not wait.
     """
     return spec.sync_standbys if spec.sync in ("strict", "quorum") else 0
 
 
 def priority(node: NodeSpec) -> int:
-    """Return a node's candidate priority: 0 is never promoted."""
+    """Return a node's candidate priority. A node with priority 0 is never promoted."""
     return 0 if node.role == "read-only" else (PRIORITY_DEFAULT if node.priority is None else node.priority)
 
 
 def detection_s(spec: ClusterSpec) -> float:
-    """Return the seconds until a silent primary is given up.
+    """Return how long the monitor takes to declare an unresponsive primary unhealthy.
 
-    It has not reported for node_considered_unhealthy_timeout, and its health check has failed too, retries included.
+    Two conditions must hold: the keeper has not reported for ``node_considered_unhealthy_timeout``, and the
+    health check has failed with all of its retries.
     """
     told = pace(spec)
     retries = told["health_check_max_retries"]
@@ -153,7 +171,7 @@ def detection_s(spec: ClusterSpec) -> float:
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return what the time-outs promise: the primary is given up, and its successor waits primary_demote_timeout."""
+    """Return the expected downtime: the detection time, ``primary_demote_timeout`` and a margin."""
     unhealthy_s, demote_s = detection_s(spec), pace(spec)["primary_demote_timeout"] / 1000
     return OutageModel(
         unhealthy_s + demote_s + MARGIN_S,
@@ -163,7 +181,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def node_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return postgresql.conf of the data nodes, the same on all: a standby gets a copy of its primary's."""
+    """Return the data nodes' postgresql.conf parameters. They are identical, because a standby copies the file."""
     return {
         **_common(),
         **(FAST_PARAMETERS if spec.profile == "fast" else {}),
@@ -174,13 +192,13 @@ def node_parameters(spec: ClusterSpec) -> dict[str, str]:
 
 
 def node_conf(node: NodeSpec, parameters: Mapping[str, object] | None = None) -> str:
-    """Return what one node's server alone is told: its name, and parameters that were changed while it ran."""
+    """Return the contents of ``NODE_CONF``: the node's name, and any parameters that were changed at run time."""
     told = {NODE_SETTING: node.name, **{key: text(value) for key, value in (parameters or {}).items()}}
     return "".join(f"{key} = {quote(value)}\n" for key, value in told.items())
 
 
 def monitor_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return postgresql.conf of the monitor; its own settings are in a file of their own."""
+    """Return the monitor's postgresql.conf parameters. The ``pgautofailover.*`` settings are in ``MONITOR_CONF``."""
     return {
         "max_connections": "100",
         "shared_buffers": "32MB",
@@ -194,7 +212,7 @@ def monitor_parameters(spec: ClusterSpec) -> dict[str, str]:
 
 
 def monitor_conf(spec: ClusterSpec, over: Mapping[str, int] | None = None) -> str:
-    """Return the monitor's own settings, with over's before all."""
+    """Return the contents of ``MONITOR_CONF``. The values in ``over`` override all others."""
     told = {**pace(spec), **(over or {})}
     return "".join(f"pgautofailover.{key} = {told[key]}\n" for key in MONITOR_DEFAULTS)
 
@@ -219,7 +237,7 @@ def health_check_rules(spec: ClusterSpec) -> list[str]:
 
 
 def hba_lines(spec: ClusterSpec) -> list[str]:
-    """Return pg_hba.conf of the data nodes: passwords for all of the lab and nobody else."""
+    """Return the data nodes' pg_hba.conf lines, which allow password logins from within the lab only."""
     return [
         *POSTGRESQL.of(spec).pg_hba,
         *tls_rules(spec),
@@ -227,16 +245,20 @@ def hba_lines(spec: ClusterSpec) -> list[str]:
         "local all all scram-sha-256",
         "local replication all scram-sha-256",
         "host all all 127.0.0.1/32 scram-sha-256",
-        # pg_rewind connects to the database postgres as the replicator, else pg_autoctl makes a base backup instead.
+        # pg_rewind connects to the postgres database as the replication user. Without this line, pg_autoctl
+        # falls back to a base backup.
         f"host all all {spec.subnet} scram-sha-256",
         f"host replication {REPLICATOR} {spec.subnet} scram-sha-256",
     ]
 
 
 def rewind_grants() -> list[str]:
-    """Return the statements that let the replicator run pg_rewind, which pg_autoctl would do with a superuser.
+    """Return the GRANT statements that let the replication user run pg_rewind.
 
-    Without them each rewind fails and pg_autoctl makes a base backup instead. Source: PostgreSQL manual, pg_rewind.
+    pg_autoctl expects that user to be a superuser. Without the grants, every rewind fails and pg_autoctl
+    falls back to a base backup.
+
+    Source: the PostgreSQL manual, "pg_rewind".
     """
     functions = (
         "pg_ls_dir(text, boolean, boolean)",
@@ -248,7 +270,7 @@ def rewind_grants() -> list[str]:
 
 
 def monitor_hba_lines(spec: ClusterSpec) -> list[str]:
-    """Return pg_hba.conf of the monitor: passwords for all of the lab, keepers and whoever looks, and nobody else."""
+    """Return the monitor's pg_hba.conf lines, which allow password logins from within the lab only."""
     return [
         *tls_rules(spec),
         "local all all scram-sha-256",
@@ -258,7 +280,7 @@ def monitor_hba_lines(spec: ClusterSpec) -> list[str]:
 
 
 def monitor_uri(spec: ClusterSpec) -> str:
-    """Return how keepers find the monitor. Their password is in the file that PGPASSFILE names."""
+    """Return the URI with which keepers connect to the monitor. The password comes from ``PGPASSFILE``."""
     more = FAST_URI if spec.profile == "fast" else ""
     mode = "verify-full" if spec.tls else "disable"
     return f"postgres://{MONITOR_USER}@{monitor(spec).address}:5432/{MONITOR_DATABASE}?sslmode={mode}{more}"

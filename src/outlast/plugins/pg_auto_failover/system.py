@@ -1,9 +1,10 @@
-"""pg_auto_failover as a system: brought up by pg_autoctl itself, from our own data directories.
+"""Deploys pg_auto_failover by running pg_autoctl on data directories that Outlast has prepared.
 
-    monitor ─▶ first node registers ─▶ the others register and stream ─▶ sync
+The monitor starts first. Then the first node registers, the other nodes register and start streaming, and
+finally the synchronous mode is set.
 
-All data directories are copies of one seed, so pg_autoctl sees that a standby's data belongs to the primary's cluster
-and needs no base backup, which would wait for a checkpoint spread over minutes.
+All data directories are copies of one seed. pg_autoctl therefore sees that a standby's data belongs to the
+primary's cluster, and skips the base backup, which would wait minutes for a spread checkpoint.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ from outlast.systems.wait import wait_for_with_logs
 
 @dataclass(frozen=True, slots=True)
 class KeeperTimeouts:
-    """How long each part of a bring-up may take, seconds."""
+    """The timeout of each phase of a deployment."""
 
     monitor_s: float = 60.0
     primary_s: float = 120.0
@@ -75,26 +76,26 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         self._timeouts = timeouts
 
     def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
-        """Return the monitor's timeouts that make up a failover."""
+        """Return the monitor's timeouts that determine the failover time."""
         keys = ("health_check_period", "node_considered_unhealthy_timeout", "primary_demote_timeout")
         return {("pg_auto_failover", key): f"{settings.pace(spec)[key] / 1000:g} s" for key in keys}
 
     def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
-        from outlast.plugins.postgres.remedies import with_settings  # here: only an assessment needs it
+        from outlast.plugins.postgres.remedies import with_settings  # lazy: only assessments need it
 
         stated = PG_AUTO_FAILOVER.of(spec).get("mend_fast_forward", 0)
         return with_settings(spec, {"pg_auto_failover.mend_fast_forward": stated})
 
     def program_defaults(self) -> ProgramDefaults:
-        """pg_auto_failover is synchronous by default."""
+        """Return the programs' own defaults. pg_auto_failover is synchronous by default."""
         return {**super().program_defaults(), ("sync",): ("on", "pg_auto_failover's default")}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why ``spec`` is invalid on any machine, or None if it is valid."""
         return settings.illegal(spec) or refused_parameters(spec, keeper.find)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can."""
+        """Return why this machine cannot run ``spec``, or None if it can."""
         try:
             program_of(spec, keeper.PROCESS)
             self.postgres(spec)
@@ -103,12 +104,12 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         return self.illegal(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return what is published, by name: the port on the member's own host."""
+        """Return the ports to publish, by name. Each value is the port on the member's own host."""
         names = [*(node.name for node in spec.nodes), settings.monitor(spec).name]
         return dict.fromkeys(names, POSTGRES_PORT)
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PgAutoFailoverCluster:
-        """Put the cluster on a fresh lab and return once its first node takes writes."""
+        """Deploy the cluster in a new lab, and return once its first node accepts writes."""
         install = self.postgres(spec)
         users = (SUPERUSER, REPLICATOR, settings.REPLICATOR, settings.MONITOR_USER, spec.user)
         passwords = credentials.generate(lab.folder, users)
@@ -136,7 +137,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         return cluster
 
     async def complete(self, cluster: PgAutoFailoverCluster, progress: Progress) -> None:
-        """Have the other nodes join, highest priority first, and set what the formation waits for."""
+        """Register the standbys, highest priority first, then apply the timeouts and the synchronous mode."""
         spec = cluster.spec
         others = [node for node in spec.nodes if node is not spec.primary()]
         progress("waiting for the standbys to join")
@@ -217,9 +218,9 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         await keeper.start(cluster.spec, host, keeper.node_words(cluster.spec, node, host.folder / "data"))
 
     async def _restart_exited(self, cluster: PgAutoFailoverCluster, progress: Progress) -> None:
-        """Start a new node's pg_autoctl again if it has exited, as its systemd unit would. A second exit is an error.
+        """Restart a new node's pg_autoctl if it has exited, as its systemd unit would. A second exit is an error.
 
-        Under ``create --run``, version 2.0 gives up for good when its first connection to the monitor times out.
+        With ``create --run``, version 2.0 exits if its first connection to the monitor times out.
         """
         for name in sorted(cluster._may_restart):
             if await cluster.process_ids(name, keeper.PROCESS) or (rows := await cluster.rows()) is None:
@@ -243,17 +244,17 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         return (await cluster.view()).missing
 
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
-        """Return a PostgreSQL that has the extension."""
+        """Return a PostgreSQL installation that has the pg_auto_failover extension."""
         return keeper.find(spec.version, postgres_origin(spec))
 
     async def reported_versions(self, cluster: PgAutoFailoverCluster) -> Mapping[str, str]:
-        """Add the version of pg_auto_failover."""
+        """Return the versions of the cluster's programs, including pg_auto_failover."""
         own = await printed_version("pg_auto_failover", cluster.spec, "pg_autoctl")
         return {**await super().reported_versions(cluster), **own}
 
 
 class MonitorService(SystemService):
-    """The monitor, which decides for all nodes."""
+    """The monitor, which assigns the state of every node."""
 
     kind = "monitor"
     role = Role.MONITOR

@@ -10,7 +10,11 @@ from outlast.systems.tuning import Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Keepers report once a second, and the monitor decides when one does."""
+    """Return the longest stall that is always tolerated and the longest that may be, in seconds.
+
+    Each bound allows for one second, because keepers report once a second and the monitor decides only when a
+    report arrives.
+    """
     return max(0, settings.pace(spec)["node_considered_unhealthy_timeout"] / 1000 - 1), settings.detection_s(
         spec
     ) + 1

@@ -1,1 +1,1 @@
-"""Runs the test specifications of pg_auto_failover, its ``.pgaf`` files, on the hosts of a lab."""
+"""Runs pg_auto_failover's own test specifications (``.pgaf`` files) on the hosts of a lab."""

@@ -1,4 +1,4 @@
-"""How pg_autoctl is told what a member is: by a file for ``node run``, or by options in releases before that command.
+"""Builds a member's pg_autoctl configuration: an ini file for ``node run``, or options for older releases.
 
 Source: pg_auto_failover's manual, "pg_autoctl node" and "pg_autoctl create".
 """
@@ -24,7 +24,7 @@ _NEW_COMMANDS: Final = re.compile(
 
 
 def node_ini(file: PgafFile, member: PgafMember, pgdata: str) -> ConfigParser:
-    """Return a member's file for ``pg_autoctl node run``."""
+    """Return a member's ini file for ``pg_autoctl node run``."""
     get = member.options.get
     is_alone = "no-monitor" in member.options
     sections: dict[str, dict[str, str | None]] = {
@@ -81,7 +81,7 @@ def node_ini(file: PgafFile, member: PgafMember, pgdata: str) -> ConfigParser:
 
 
 def _own_formations(file: PgafFile) -> dict[str, Mapping[str, str]]:
-    """Return the formations that a new monitor does not have as they are wanted."""
+    """Return the formations that must be declared: all except a ``default`` formation that has no settings."""
     return {name: settings for name, settings in file.formations.items() if name != "default" or settings}
 
 
@@ -106,7 +106,7 @@ def create_words(ini: ConfigParser) -> list[str]:
 
 
 def older_spelling(argv: Sequence[str]) -> list[str]:
-    """Return a command as an older pg_autoctl knows it: ``inspect`` and ``manual`` were both ``do``."""
+    """Translate a command for an older pg_autoctl, in which ``inspect`` and ``manual`` are both called ``do``."""
     line = re.sub(
         r"(pg_autoctl[ \0])(inspect|manual)\b([ \0]service(?=[ \0]pgctl))?", r"\1do", "\0".join(argv)
     )
@@ -114,7 +114,7 @@ def older_spelling(argv: Sequence[str]) -> list[str]:
 
 
 def refuse_newer_features(file: PgafFile) -> None:
-    """Raise UnavailableError for a specification that an older pg_autoctl cannot follow."""
+    """Raise UnavailableError if the specification uses a feature that an older pg_autoctl lacks."""
     needs = [option for member in file.members for option in sorted(_NEW_OPTIONS & member.options.keys())]
     needs += [f"formation {name}" for name in _own_formations(file)]
     needs += ["Citus" for member in file.members if member.citus_role]

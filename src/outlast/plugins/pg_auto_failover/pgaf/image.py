@@ -1,4 +1,4 @@
-"""What stands in for upstream's container image: the programs that a specification needs, and each host's files.
+"""Replaces upstream's container image: finds the programs that a specification needs and writes each host's files.
 
 Source: pg_auto_failover's Dockerfile, and its tests/upgrade for the image with two releases.
 """
@@ -26,18 +26,26 @@ from outlast.systems.builds import program_of
 from outlast.systems.programs import self_description
 
 RELEASES: Final = "/usr/local/bin/pgaf"
-"""In an upgrade: the folders ``prev`` and ``next``, and the link ``current``, which the specification turns."""
+"""In an upgrade test, this holds the directories ``prev`` and ``next``, and a link ``current`` to one of them.
+
+The specification switches the link.
+"""
 PROGRAM: Final = f"/bin/{keeper.PROCESS}"
 _DEBIAN_DATA: Final = "/var/lib/postgresql"
 _PASSWD: Final = f"root:x:0:0::/root:/bin/sh\ndocker:x:{POSTGRES_UID}:{POSTGRES_UID}::{ROOT}{HOME}:/bin/sh\n"
 
 
 class PgafImage:
-    """The programs of one specification. spec: names them, by ``bin`` and ``version``.
+    """The programs that run one specification, as selected by ``bin`` and ``version`` in ``spec``.
 
-    program: the pg_autoctl under test. is_older: the one that hosts start with has no ``node run``.
-    is_upgrade: they start with the release that is installed in postgres, and go on to program.
-    Raises UnavailableError for what the specification needs and this machine lacks.
+    Attributes:
+        program: The pg_autoctl under test.
+        is_older: Whether the pg_autoctl that the hosts start with lacks ``node run``.
+        is_upgrade: Whether the hosts start with the release that is installed in ``postgres``, and are later
+            upgraded to ``program``.
+
+    Raises:
+        UnavailableError: This machine lacks something that the specification needs.
     """
 
     def __init__(self, file: PgafFile, spec: ClusterSpec) -> None:
@@ -47,7 +55,7 @@ class PgafImage:
         self.is_upgrade = "image" in file.members[0].options
         self._first = self.program
         self._extension: dict[str, str] = {}
-        """In an upgrade, each folder with the extension's files, and where the next release has them."""
+        """In an upgrade test, maps each directory of the extension to its counterpart in the next release."""
         if self.is_upgrade:
             self._first = self._previous_release()
             following = keeper.find(self.postgres.major, self.program.parent)
@@ -64,18 +72,18 @@ class PgafImage:
             self._authority = Authority(())
 
     def pgdata(self, member: PgafMember) -> str:
-        """Return a member's data directory, as specifications know it."""
+        """Return a member's data directory, as the specification refers to it."""
         cluster = member.options.get("debian-cluster")
         return f"{_DEBIAN_DATA}/{self.postgres.major}/{cluster}" if cluster else PGDATA
 
     def own_folders(self, member: PgafMember) -> tuple[str, ...]:
-        """Return the machine's folders in whose place a member has its own, since it writes there."""
+        """Return the system directories that a member writes to, and of which it therefore gets a private version."""
         if "debian-cluster" in member.options:
             return _DEBIAN_DATA, "/etc/postgresql", "/var/log/postgresql"
         return () if member.formation else tuple(self._extension)
 
     def lay_out(self, member: PgafMember, root: Path, hosts_file: str) -> None:
-        """Write a member's files below root, which its host sees as ROOT. Raises OSError."""
+        """Write a member's files under ``root``, which its host mounts at ``ROOT``. Raises OSError on failure."""
 
         def at(path: str) -> Path:
             place = root / path.lstrip("/")
@@ -104,7 +112,7 @@ class PgafImage:
             installer.write_text(self._installer())
 
     def _certificates(self, member: PgafMember) -> dict[str, bytes]:
-        """Return a member's keys and certificates; ``node run`` copies the client's to where libpq looks."""
+        """Return a member's keys and certificates. ``node run`` copies the client's to libpq's default location."""
         if self._authority is None:
             return {}
         client = self._authority.issue(member.name, user="autoctl_node")
@@ -116,7 +124,7 @@ class PgafImage:
         }
 
     def _installer(self) -> str:
-        """Return a script that puts the next release's extension in the place of the previous one's."""
+        """Return a script that installs the next release's extension over the previous one."""
         lines = ["#!/bin/sh -e"]
         for target, source in self._extension.items():
             lines.append(shlex.join(["install", *map(str, Path(source).glob("pgautofailover*")), target]))
@@ -148,7 +156,7 @@ class PgafImage:
 
 
 def _extension_folders(postgres: PostgresInstall) -> tuple[str, str]:
-    """Return where a PostgreSQL has its extensions' libraries and scripts. Raises UnavailableError."""
+    """Return an installation's directories for extension libraries and scripts. Raises UnavailableError."""
     libraries, shared = (
         self_description(postgres.program("pg_config"), option).strip()
         for option in ("--pkglibdir", "--sharedir")

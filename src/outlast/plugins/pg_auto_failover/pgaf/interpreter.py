@@ -1,6 +1,7 @@
-"""What each command of a specification does. A command that does not hold raises ClusterError.
+"""Executes the commands of a specification. A command or an assertion that fails raises ClusterError.
 
-States are read from the monitor, together with its table of events, so that a state between two looks is not missed.
+Node states are read from the monitor together with its event table, so that a state that lasts less than one
+polling interval is not missed.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ from outlast.systems.wait import wait_for
 TIMEOUT_S: Final = 90.0
 HEALTH_INTERVAL_S: Final = 2.0
 PAUSE_S: Final = 0.2
-"""Before each command: about what ``docker compose exec`` takes to start, which specifications unwittingly rely on."""
+"""The pause before each command.
+
+It is about the startup time of ``docker compose exec``, on which the specifications implicitly rely.
+"""
 LOOK_S: Final = 0.25
 DEADLOCK_RETRIES: Final = 3
 _LOOK: Final = """
@@ -43,7 +47,11 @@ _MOVES_PRIMARY: Final = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class KeeperState:
-    """A node as the monitor has it, now or in an event. healthy: also while it is still being created."""
+    """A node's state on the monitor, either now or in an event.
+
+    Attributes:
+        healthy: False only if the health check failed. A node that is still being created counts as healthy.
+    """
 
     name: str
     host: str
@@ -53,11 +61,11 @@ class KeeperState:
     group: int
 
     def is_node(self, node: str) -> bool:
-        """Whether it is that node, which may have been renamed."""
+        """Return whether this is the named node. The host name also matches, because a node may be renamed."""
         return node in (self.name, self.host)
 
     def meets(self, goal: StateGoal) -> bool:
-        """Whether it has arrived at a goal."""
+        """Return whether the node has reached the goal."""
         return (
             self.is_node(goal.node)
             and self.assigned == goal.state
@@ -66,7 +74,7 @@ class KeeperState:
 
 
 class Interpreter:
-    """Runs commands on services. say: is told of each command."""
+    """Runs commands on the services, and reports each command to the ``say`` callback."""
 
     def __init__(self, services: Mapping[str, PgafService], say: Callable[[str], None]) -> None:
         self._services, self._say = services, say
@@ -77,9 +85,10 @@ class Interpreter:
         self._events: list[KeeperState] = []
 
     async def bring_up(self, formations: Sequence[str], setup: Commands) -> None:
-        """Start the services one after another, so that nodes get their ids in the order of the file.
+        """Start the services one at a time, so that the nodes get their ids in the order of the file.
 
-        A setup that waits for a ``single`` node counts on the others being slow. They start once a command names one.
+        A setup that waits for a node to become ``single`` relies on the other nodes being slow to start. They
+        are therefore held back until a command names one of them or waits for a set of states.
         """
         goals = [word for command in setup for word in command.arguments if isinstance(word, StateGoal)]
         alone = {goal.node for goal in goals if goal.state == "single"}
@@ -111,7 +120,12 @@ class Interpreter:
                 await self._wait_healthy(name)
 
     async def run(self, commands: Commands) -> None:
-        """Run commands in order. Raises ClusterError, with its line, for the first that fails; HostError."""
+        """Run the commands in order.
+
+        Raises:
+            ClusterError: A command failed. The message includes its line number.
+            HostError: A host could not be operated.
+        """
         for command in commands:
             self._say(command.text[:100])
             await asyncio.sleep(scaled(PAUSE_S))
@@ -136,7 +150,7 @@ class Interpreter:
                 return False
             if any(event.meets(first) for event in self._events[since:]):
                 return True
-            # A node that the monitor cannot reach never reports: what it is assigned, or says itself, counts.
+            # A node that the monitor cannot reach never reports, so accept its assigned or its local state.
             lost = next((node for node in self._nodes if node.is_node(first.node) and not node.healthy), None)
             return lost is not None and first.state in (lost.assigned, await self._own_state(lost.host))
 
@@ -145,7 +159,8 @@ class Interpreter:
     async def _wait_states(self, states: Sequence[str], group: str | None, timeout_s: float | None) -> None:
         members = [service.member for service in self._services.values() if service.member.formation]
         size = sum(str(member.group) == group for member in members)
-        # Upstream also counts what it hears from other groups, so a file may ask more of a group than it has nodes.
+        # Upstream also counts notifications from other groups, so a specification may list more states than
+        # the group has nodes.
         is_any = group is None or 0 < size < len(states)
 
         async def holds() -> bool:
@@ -192,7 +207,7 @@ class Interpreter:
         await self._request(f"SELECT pgautofailover.{call}")
 
     async def _request(self, sql: str) -> None:
-        """Call a function of the monitor, again if it deadlocked with a keeper's report and was rolled back."""
+        """Call a monitor function, and retry if it was rolled back after a deadlock with a keeper's report."""
         for _ in range(DEADLOCK_RETRIES):
             try:
                 await self._query(sql)
@@ -225,7 +240,7 @@ class Interpreter:
 
     async def _run_once(self, program: Sequence[str]) -> None:
         if program[0] != MONITOR and MONITOR in self._services:
-            await self._start_service(MONITOR)  # as Compose starts what a service depends on
+            await self._start_service(MONITOR)  # Compose also starts a service's dependencies
         self._output = await self._services[program[0]].output(*program[1:], may_boot=True)
 
     async def _sql(self, name: str, sql: str) -> None:
@@ -307,7 +322,7 @@ class Interpreter:
         actual = self._services[name].ini.get("settings", key, fallback="not set")
         _require(actual == value, f"the actual value is {actual}")
 
-    # Looking
+    # Polling
 
     async def _query(self, sql: str, name: str | None = None) -> str:
         service = self._services.get(name or self._monitor)
@@ -316,7 +331,7 @@ class Interpreter:
         return await service.output(*service.psql(sql))
 
     async def _look(self) -> str:
-        """Read the monitor's nodes and new events; return the nodes in words."""
+        """Fetch the monitor's nodes and new events, and return a description of the nodes for error messages."""
         nodes, events = json.loads((await self._query(_LOOK.format(len(self._events)))).splitlines()[-1])
         self._nodes = [KeeperState(*row) for row in nodes]
         self._events += [KeeperState(*row) for row in events]
@@ -330,7 +345,7 @@ class Interpreter:
         return match[1] if match else ""
 
     async def _wait_healthy(self, name: str) -> None:
-        """Upstream gives the first node a health check, which Compose waits for; specifications rely on that."""
+        """Wait for the first node's health check, as Compose does upstream. The specifications rely on that wait."""
         if name == self._first:
             await asyncio.sleep(HEALTH_INTERVAL_S)
             await _retry(self._services[name].check_health, None)

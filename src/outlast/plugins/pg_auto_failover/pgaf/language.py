@@ -1,4 +1,4 @@
-"""A ``.pgaf`` file as values: the services of its cluster, and its steps in the order in which they run."""
+"""Parses a ``.pgaf`` file into the members of its cluster and its steps, in execution order."""
 
 from __future__ import annotations
 
@@ -23,9 +23,12 @@ _MANUAL: Final = f"for the supported syntax, see {Path(__file__).with_name('gram
 
 @dataclass(frozen=True, slots=True)
 class PgafMember:
-    """A monitor or a data node. options: the cluster's and its own, by keyword; "" for one without a value.
+    """A monitor or a data node.
 
-    formation: None for a monitor. volumes: absolute paths of further folders.
+    Attributes:
+        formation: The node's formation, or None for a monitor.
+        options: The cluster's options and the member's own, by keyword. An option without a value maps to "".
+        volumes: The absolute paths of additional directories.
     """
 
     name: str
@@ -40,18 +43,22 @@ class PgafMember:
 
     @property
     def group(self) -> int:
-        """The group of its formation in which it replicates."""
+        """The member's replication group within its formation."""
         return int(self.options.get("group", 0))
 
     @property
     def verifies(self) -> bool:
-        """Whether it verifies certificates, which an authority must then issue."""
+        """Whether the member verifies certificates, in which case a certificate authority is needed."""
         return self.options["ssl"] in ("verify-ca", "verify-full")
 
 
 @dataclass(frozen=True, slots=True)
 class StateGoal:
-    """A state that a node is to have. assigned: it is enough that the monitor wants it."""
+    """A state that a node must reach.
+
+    Attributes:
+        assigned: Whether it is enough that the monitor has assigned the state.
+    """
 
     node: str
     assigned: bool
@@ -60,7 +67,13 @@ class StateGoal:
 
 @dataclass(frozen=True, slots=True)
 class PgafCommand:
-    """One command. kind, arguments: its alias in the grammar, and what that rule keeps. text: as it was written."""
+    """One command of a step.
+
+    Attributes:
+        kind: The alias of its rule in the grammar.
+        arguments: The values that the rule captures.
+        text: Its source text, with whitespace collapsed.
+    """
 
     kind: str
     arguments: tuple[Any, ...]
@@ -73,7 +86,13 @@ Commands = tuple[PgafCommand, ...]
 
 @dataclass(frozen=True, slots=True)
 class PgafFile:
-    """A specification. members: monitors first. formations: with their settings. steps: setup and teardown, too."""
+    """A parsed specification.
+
+    Attributes:
+        members: The monitors, followed by the data nodes.
+        formations: The settings of each formation, by name.
+        steps: The name and the commands of each step, including setup and teardown.
+    """
 
     path: Path
     members: tuple[PgafMember, ...]
@@ -82,7 +101,7 @@ class PgafFile:
 
 
 def load_pgaf(path: Path) -> PgafFile:
-    """Read a specification. Raises ConfigError, with the line, for what is malformed or cannot be had in a lab."""
+    """Read a specification. Raises ConfigError, with the line, if it is malformed or a lab cannot run it."""
     return _PgafReader(path, read_text(path)).read()
 
 

@@ -1,4 +1,4 @@
-"""Runs on a host after each boot: gives it the names, the user and the folders that specifications count on."""
+"""Runs on a host after each boot, and mounts the host names, users and directories that specifications expect."""
 
 from __future__ import annotations
 
@@ -10,13 +10,16 @@ from outlast.hosts.agent.syscalls import MS_BIND, mount
 
 FILES: Final = "fs"
 ROOT: Final = "/run/fs"
-"""Where each host sees its own FILES: tablespaces need the same path everywhere, and sockets a short one."""
+"""Where each host mounts its ``FILES`` directory.
+
+Tablespaces need the same path on every host, and Unix sockets need a short one.
+"""
 
 
 def main() -> None:
-    """Mount, in this host's namespace alone, from its folder, which is the current one.
+    """Bind-mount the host's files in its own mount namespace. The working directory must be the host's directory.
 
-    Arguments: further paths that the host has of its own, below ROOT.
+    The command-line arguments are further paths to replace with the host's own versions under ``ROOT``.
     """
     for folder in (ROOT, "/run/postgresql"):
         Path(folder).mkdir(exist_ok=True)

@@ -1,6 +1,7 @@
-"""One specification, from an empty lab to a report with a check for each step.
+"""Runs one specification in an empty lab, and produces a report with one check for each step.
 
-The first step that fails ends it, since the others build on it. No port is published: these clusters trust everybody.
+The run stops at the first failed step, because later steps depend on it. No port is published, because these
+clusters use ``trust`` authentication.
 """
 
 from __future__ import annotations
@@ -34,9 +35,9 @@ from outlast.systems.builds import build_folders
 
 
 class PgafRun:
-    """A specification and the programs that run it. spec: names those, by ``bin`` and ``version``.
+    """A specification and the programs that run it, as selected by ``bin`` and ``version`` in ``spec``.
 
-    Raises UnavailableError, before anything is made, when they are missing or too old for it.
+    The constructor raises UnavailableError if the programs are missing or too old, before any lab is created.
     """
 
     def __init__(self, file: PgafFile, spec: ClusterSpec) -> None:
@@ -44,7 +45,10 @@ class PgafRun:
         self._image = PgafImage(file, spec)
 
     async def run(self, request: RunRequest) -> CodeCheckReport:
-        """Run it; unless it passes, it is stored with its logs. Raises UnavailableError, HostError without a lab."""
+        """Run the specification. A run that does not pass is stored with its logs.
+
+        Raises UnavailableError or HostError if the lab cannot be created.
+        """
         file, spec, image = self._file, self._spec, self._image
         title = f"{image.program}, PostgreSQL {image.postgres.version}"
         what = Unjudged(file.path.stem, title, spec, request.seed, request.replay, now_ns(), timestamp())
@@ -84,7 +88,8 @@ class PgafRun:
                     finding = Finding(
                         name, Verdict.INVALID, f"the cluster did not start (see its logs): {error.message}"
                     )
-                # Specifications race their own sleeps and reads against the cluster, so lateness can fail any step.
+                # Specifications race their sleeps and reads against the cluster, so overload can fail any
+                # step.
                 if busy := too_busy(watch.lateness(), (), began, now_ns()):
                     finding = Finding(
                         name, Verdict.INVALID, f"{busy}: {finding.summary}", obstacle="overload"
@@ -102,6 +107,6 @@ def _store_logs(services: Mapping[str, PgafService], folder: Path) -> None:
 
 
 def load_run(path: Path, programs: Sequence[str]) -> PgafRun:
-    """Read a specification for ``outlast drill``. programs: the settings ``bin`` and ``version``."""
+    """Load a specification for ``outlast drill``. ``programs`` holds the ``bin`` and ``version`` settings."""
     spec = load_cluster("pg_auto_failover", programs)
     return PgafRun(load_pgaf(path), spec)

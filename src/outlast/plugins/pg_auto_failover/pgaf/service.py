@@ -1,4 +1,4 @@
-"""A host in the place of one of upstream's Compose services: it lives for as long as its pg_autoctl does."""
+"""A lab host that replaces one of upstream's Compose services. It powers off when its pg_autoctl exits."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LIFETIME_S: Final = 86_400.0
 
 
 class PgafService:
-    """One member on its host."""
+    """One member of a specification, running on its own host."""
 
     def __init__(self, file: PgafFile, member: PgafMember, host: Host, image: PgafImage) -> None:
         self.member = member
@@ -47,7 +47,7 @@ class PgafService:
             self._env["PG_AUTOCTL_EXTENSION_VERSION"] = version
         if "suspended" in member.options:
             self._env["PG_AUTOCTL_SUSPENDED"] = "1"
-        if image.is_upgrade:  # or it would start its services by the path that the link once led to
+        if image.is_upgrade:  # otherwise pg_autoctl starts its services from the link's old target
             self._env["PG_AUTOCTL_DEBUG_BIN_PATH"] = ROOT + PROGRAM
         self._deferred = {"create", "launch"} & member.options.keys()
         self._plugged = True
@@ -56,39 +56,39 @@ class PgafService:
 
     @property
     def is_on(self) -> bool:
-        """Whether it runs, or waits to be launched."""
+        """Whether the host is on. pg_autoctl may still be waiting for a deferred launch."""
         return self._host.is_on
 
     @property
     def log(self) -> Path:
-        """What its pg_autoctl has printed, in all its starts."""
+        """The log file with pg_autoctl's output from all of its starts."""
         return self._host.folder / LOG
 
     async def install(self, hosts_file: str) -> None:
-        """Write its files."""
+        """Write the member's files to its host."""
         await asyncio.to_thread(self._image.lay_out, self.member, self._outside("/"), hosts_file)
         await self._host.put(LOG, b"")
         self.write_ini()
 
     def read_ini(self) -> None:
-        """Take in what pg_autoctl has changed in its file."""
+        """Reload ``ini`` from the file, which pg_autoctl may have changed."""
         self.ini.clear()
         self.ini.read(self._outside(NODE_INI))
 
     def write_ini(self) -> None:
-        """Write ``ini`` in place: pg_autoctl watches the file itself."""
+        """Write ``ini`` to the existing file instead of replacing it, because pg_autoctl watches that file."""
         text = io.StringIO()
         self.ini.write(text)
         self._outside(NODE_INI).write_text(self._relocate(text.getvalue()))
 
     async def start(self) -> None:
-        """Boot it and start pg_autoctl, unless it is on."""
+        """Boot the host and start pg_autoctl. Do nothing if the host is already on."""
         async with self._in_use:
             if self.is_on:
                 return
             await self._boot()
         if "debian-cluster" in self.member.options and not self._outside(self._pgdata).exists():
-            # `node run` would do this through sudo, which no host has.
+            # `node run` would do this through sudo, which the hosts lack.
             version, cluster = Path(self._pgdata).parts[-2:]
             await self.output("pg_createcluster", "--port=5432", version, cluster, "--", "--auth=trust")
         if not (self._image.is_older and self._deferred):
@@ -97,7 +97,7 @@ class PgafService:
             await self.output(*autoctl.create_words(self.ini))
 
     async def stop(self, *, kill: bool) -> None:
-        """Switch it off; unless it is to be killed, pg_autoctl first has a minute to end."""
+        """Power the host off. Unless ``kill`` is set, first give pg_autoctl up to ``STOP_GRACE_S`` to shut down."""
         if self._main is not None:
             process, supervisor = self._main
             if not kill and self.is_on:
@@ -110,13 +110,21 @@ class PgafService:
             await self._host.power_off()
 
     async def plug(self, plugged: bool) -> None:
-        """Connect it to the network or cut it off, also beyond a restart."""
+        """Connect the host to the network or disconnect it. The setting survives a restart."""
         self._plugged = plugged
         if self.is_on:
             await self._host.plug(plugged)
 
     async def run(self, *argv: str, may_boot: bool = False) -> Completed:
-        """Run a program to its end. may_boot: for so long, if it is off. Raises ClusterError, TimeoutError."""
+        """Run a program on the host and wait for it.
+
+        Args:
+            may_boot: Whether to boot the host for the duration of the program if it is off.
+
+        Raises:
+            ClusterError: The host is off, and ``may_boot`` is false.
+            TimeoutError: The program did not finish in time.
+        """
         if argv[:3] == (PROCESS, "node", "start"):
             if self._image.is_older:
                 if self._deferred:
@@ -132,28 +140,28 @@ class PgafService:
             return await self._host.run(self._program(argv), timeout_s=COMMAND_TIMEOUT_S)
 
     async def output(self, *argv: str, may_boot: bool = False) -> str:
-        """Return all that a program prints. Raises as ``run`` does, and ClusterError when the program fails."""
+        """Run a program like ``run``, and return its stderr and stdout. Raises ClusterError if the program fails."""
         done = await self.run(*argv, may_boot=may_boot)
         if done.code:
             lines = (done.stderr or done.stdout).splitlines()
-            cause = [line for line in lines[:-4] if " ERROR " in line][:1]  # pg_autoctl says much after it
+            cause = [line for line in lines[:-4] if " ERROR " in line][:1]  # the first error may be far up
             raise ClusterError(f"{argv[0]} exited with status {done.code}: {' '.join(cause + lines[-4:])}")
         return (done.stderr + done.stdout).strip()
 
     async def check_health(self) -> None:
-        """Raise ClusterError unless its server runs."""
+        """Raise ClusterError unless the member has been created and its server is running."""
         if "node-active" not in await self.output(PROCESS, "status", "--json"):
             raise ClusterError(f"{self.member.name} is still being created")
         if (
             self._image.is_older
-        ):  # its base backups would wait minutes for a spread checkpoint; standbys inherit this
+        ):  # otherwise base backups wait minutes for a spread checkpoint; standbys inherit the setting
             hurry = "ALTER SYSTEM SET checkpoint_completion_target = 0"
             await self.output(
                 "psql", "-Xw", "-c", hurry, "-c", "SELECT pg_reload_conf()", "postgres", "docker"
             )
 
     def psql(self, sql: str) -> tuple[str, ...]:
-        """Return the command that prints a statement's rows, a line each, or its error with the SQLSTATE."""
+        """Return a psql command that prints a statement's rows, one per line, or its error with the SQLSTATE."""
         login = () if self.member.formation else ("-U", "autoctl_node", "-d", "pg_auto_failover", "-F", "\n")
         return ("psql", "-XAtw", "-v", "VERBOSITY=verbose", *login, "-c", sql)
 
@@ -161,7 +169,7 @@ class PgafService:
         await self._host.power_on()
         if not self._plugged:
             await self._host.plug(False)
-        # Process ids begin anew, so the old server's would soon be another program's.
+        # Process ids restart at each boot, so the old server's id would soon belong to another program.
         self._outside(f"{self._pgdata}/postmaster.pid").unlink(missing_ok=True)
         argv = ["outlast.plugins.pg_auto_failover.pgaf.mounts:main", *self._image.own_folders(self.member)]
         mounts = Program("mounts", argv, LOG, module=True)
@@ -169,8 +177,8 @@ class PgafService:
             raise HostError(f"cannot mount the files of {self.member.name}: {done.stderr[-200:]}")
 
     async def _launch(self) -> None:
-        # A keeper that is told to reload before its server runs sends SIGHUP to all processes, by kill(-1).
-        # In a container that spares `node run`, which is process 1 there.
+        # A keeper that is asked to reload before its server is running sends SIGHUP to all processes with
+        # kill(-1). In a container, `node run` is spared because it is process 1. Here, nohup protects it.
         argv = ["nohup", PROCESS, "node", "run", NODE_INI]
         if self._image.is_older:
             exists = any(self._outside(f"{HOME}/.config").rglob("pg_autoctl.cfg"))
@@ -188,13 +196,13 @@ class PgafService:
     def _program(self, argv: Sequence[str]) -> Program:
         words = [
             self._relocate(word) for word in argv[argv[0] == "sudo" :]
-        ]  # all files are this user's anyway
+        ]  # sudo is dropped, because this user already owns all files
         if self._image.is_older and not self._image.is_upgrade:
             words = autoctl.older_spelling(words)
         return Program(Path(argv[0]).name, ["/usr/bin/env", *words], LOG, env=self._env, uid=POSTGRES_UID)
 
     def _relocate(self, text: str) -> str:
-        """Return text with the folders of upstream's image moved below ROOT: the machine's are read-only."""
+        """Prefix the paths of upstream's image with ``ROOT``, because the machine's directories are read-only."""
         folders = "|".join(map(re.escape, (HOME, "/etc/pgaf", RELEASES, *self.member.volumes)))
         return re.sub(rf"(?<![\w/])(?={folders})(?!/var/lib/postgresql)", ROOT, text)
 
