@@ -1,4 +1,4 @@
-"""PostgreSQL under repmgr and its daemon, repmgrd."""
+"""PostgreSQL managed by repmgr and its daemon, repmgrd."""
 
 from outlast.sdk import MachineProgram, Plugin
 

@@ -19,7 +19,7 @@ from outlast.sdk import ClusterSpec, FailureMode, FindingKind, Remedy, UntestedI
 
 
 def replication_mode(spec: ClusterSpec) -> pg.ReplicationMode:
-    """Return the mode in force. repmgr never changes ``synchronous_standby_names``, so it is always strict."""
+    """Return the effective mode. It is always strict, because repmgr never changes ``synchronous_standby_names``."""
     mode = replace(pg.stated_mode(spec), is_strict=True)
     with suppress(ValueError):
         if names := pg.parse_standby_names(mode.parameters.get("synchronous_standby_names", "")):
@@ -30,14 +30,14 @@ def replication_mode(spec: ClusterSpec) -> pg.ReplicationMode:
 
 
 class RepmgrFailures(pg.FailureCatalog):
-    """Adds the partitions in which a standby promotes itself beside a healthy primary."""
+    """Adds the partitions in which a standby may promote itself while the primary is healthy."""
 
     def unseen_loop_s(self) -> float:
         """Return how often repmgrd checks the primary."""
         return settings.timing(self.spec)["monitor_interval_secs"]
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield the cut that a standby cannot tell from the loss of its primary."""
+        """Yield a partition that a standby cannot distinguish from the loss of its primary."""
         if settings.witnesses(self.spec):
             failure = self.survived(
                 "witness-sees-primary",
@@ -57,7 +57,7 @@ class RepmgrFailures(pg.FailureCatalog):
             yield replace(failure, origin="weakness", needs_manual_recovery=self.blocked_commits())
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add what depends on the user's service manager."""
+        """Yield the untested items, starting with those that depend on your service manager."""
         if not settings.rejoin_delay_s(self.spec):
             yield UntestedItem(
                 "A former primary starts PostgreSQL automatically at boot",
@@ -71,7 +71,10 @@ class RepmgrFailures(pg.FailureCatalog):
         yield from super().untested()
 
     def power_off(self) -> FailureMode:
-        """With ``rejoin_delay`` the old primary boots as a primary, so clients are pinned to it."""
+        """Return the primary's power failure.
+
+        With ``rejoin_delay``, the old primary boots as a primary, so the drill pins clients to it.
+        """
         if not (delay_s := settings.rejoin_delay_s(self.spec)):
             return super().power_off()
         failure = self.replaced(
@@ -84,20 +87,20 @@ class RepmgrFailures(pg.FailureCatalog):
 
 
 class RepmgrRemedies(pg.RemedyCatalog):
-    """Adds repmgrd's fencing, its consensus on the primary, and its attempts to reconnect."""
+    """Adds remedies that use repmgrd's fencing, primary visibility consensus and reconnection settings."""
 
     def for_lost_writes(self) -> Iterator[Remedy]:
-        """If the primary was healthy, first yield what keeps a standby from replacing it."""
+        """Yield the standard remedies, preceded by those that stop a standby from replacing a healthy primary."""
         yield from self._no_lone_promotion()
         yield from super().for_lost_writes()
 
     def for_two_writers(self) -> Iterator[Remedy]:
-        """If the primary was healthy, first yield what keeps a standby from replacing it."""
+        """Yield the standard remedies, preceded by those that stop a standby from replacing a healthy primary."""
         yield from self._no_lone_promotion()
         yield from super().for_two_writers()
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Yield automatic failover, connections that time out, and a witness."""
+        """Yield automatic failover, a ping as the health check, connection timeouts and the standard remedies."""
         if REPMGR.of(self.spec).get("failover") == "manual":
             yield Remedy(
                 {"repmgr.failover": "automatic"},
@@ -121,7 +124,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
             )
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield a second opinion on the primary, and attempts that outlast the fault."""
+        """Yield visibility consensus, a witness, the standard remedies, and enough retries to outlast the fault."""
         yield from self._no_lone_promotion()
         yield from super().for_needless_failover()
         _, attempts, pause_s = settings.timing(self.spec).values()
@@ -136,7 +139,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
         return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. Writes stop {stop}.")
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield a primary that stops itself when it has lost all its standbys, before one of them is promoted."""
+        """Yield a fence that stops a primary once it has lost all its standbys, before one of them is promoted."""
         _, attempts, pause_s = settings.timing(self.spec).values()
         third_s = max(1, int(min((attempts - 1) * pause_s / 3, (self.symptom.rto_s or math.inf) / 8)))
         fence: dict[str, object] = {
@@ -153,7 +156,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield as many attempts to reconnect as fit into the RTO."""
+        """Yield reconnection settings that fit within the RTO."""
         yield from self._connect_timeout()
         if (target_s := self.target_s()) is None:
             return
@@ -171,7 +174,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
                 )
 
     def advice(self) -> str:
-        """Say what repmgr leaves to others."""
+        """Return advice for problems that repmgr's settings cannot solve: no majority, and a failed rejoin."""
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.is_caused_by("no-majority"):
             return (
                 "repmgrd promotes a standby only if it can reach a majority of the nodes, including one in the "
@@ -186,7 +189,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
         return super().advice()
 
     def _no_lone_promotion(self) -> Iterator[Remedy]:
-        """Yield what tells a standby that its primary is alive."""
+        """Yield the remedies that let a standby learn that its primary is alive: consensus and a witness."""
         consensus = {"repmgr.primary_visibility_consensus": True}
         is_link_cut = any(entry.params.get("kind") == "replication-only" for entry in self.faults())
         has_consensus = pg.text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")

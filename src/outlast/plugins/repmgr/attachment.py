@@ -1,4 +1,4 @@
-"""Finds the nodes of a user's repmgr cluster."""
+"""Discovers the nodes of your repmgr cluster."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ _ROLES: Final = "SELECT node_name, type, priority, location FROM repmgr.nodes WH
 
 
 class RepmgrAttachment(ManagerAttachment):
-    """repmgr lists its nodes in its own database. Only its command line can move the primary."""
+    """Reads the nodes from repmgr's database. It offers no switchover, which requires repmgr's command line."""
 
     name = "repmgr"
 
     async def ask_server(self, connection: pg.Connection, dsn: str, found: Discovered) -> None:
-        """Add the active nodes, if this database has the extension."""
+        """Add the active nodes to ``found`` if this database has the repmgr extension."""
         if await pg.fetch_within(connection, _HAS_REPMGR, _TIMEOUT_S):
             nodes = await pg.fetch_within(connection, _REPMGR_NODES, _TIMEOUT_S)
             found.members = [_member(*node) for node in nodes]
@@ -38,7 +38,7 @@ class RepmgrAttachment(ManagerAttachment):
     async def read_configuration(
         self, access: ManagerAccess, primary: pg.Connection, live: LiveConfiguration
     ) -> None:
-        """Read the witness, priorities and locations, if the servers have repmgr and this user sees its table."""
+        """Read the witness, priorities and locations, if the servers use repmgr and this user can read its table."""
         if not await pg.fetch_within(primary, _HAS_TRACE, _TIMEOUT_S):
             return
         live.system, live.unseen = self.name, {}

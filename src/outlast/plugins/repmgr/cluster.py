@@ -1,7 +1,9 @@
-"""A running repmgr cluster: what it shows, and what an operator does to it.
+"""The status of a running repmgr cluster, and the operations on it.
 
-repmgrd promotes a standby and has the others follow. It never restarts a server and never takes a former primary back:
-that is an operator's work, which ``start_node`` does when a fault is healed and ``operate`` does during a drill.
+repmgrd promotes a standby and points the others at it. It never restarts a server and never rejoins a former
+primary. Those are an operator's tasks, which ``start_node`` performs when a fault is healed and ``operate``
+performs during a drill.
+
 Source: repmgr documentation, "Automatic failover with repmgrd" and "repmgr node rejoin".
 """
 
@@ -34,7 +36,7 @@ SELECT coalesce(repmgr.repmgrd_is_running(), false), coalesce(repmgr.repmgrd_is_
 
 @dataclass(frozen=True, slots=True)
 class RepmgrStatus:
-    """What a server knows of its repmgrd, and which node its copy of repmgr's records names as the primary."""
+    """The state of a member's repmgrd, and the primary according to that member's copy of ``repmgr.nodes``."""
 
     runs: bool
     paused: bool
@@ -42,13 +44,13 @@ class RepmgrStatus:
 
 
 class RepmgrCluster(pg.OperableServers):
-    """Servers under repmgr, with or without a witness."""
+    """A repmgr cluster, with or without a witness."""
 
     _config_files = (*pg.OperableServers._config_files, "*.conf")
 
     @property
     def model(self) -> sdk.OutageModel:
-        """What repmgrd's settings promise."""
+        """The expected downtime with repmgrd's settings."""
         return settings.outage_model(self.spec)
 
     def member(self, name: str) -> RepmgrMember:
@@ -63,10 +65,10 @@ class RepmgrCluster(pg.OperableServers):
         """Return the passwords, repmgr.conf and the server's parameters."""
         return {**super().node_files(node, host), **settings.files(self.spec, node)}
 
-    # looking
+    # status
 
     async def view(self) -> sdk.ClusterView:
-        """Return what every member shows now, all asked at once. A member without its repmgrd is unhealthy."""
+        """Probe all members concurrently and return the cluster's state. A member without repmgrd is unhealthy."""
         looks, statuses = await asyncio.gather(self.look_at_all(), self._statuses())
         primary = self.newest_primary({name: look[0] for name, look in looks.items()})
         standbys = {standby.name: standby for standby in looks[primary][1]} if primary else {}
@@ -86,7 +88,7 @@ class RepmgrCluster(pg.OperableServers):
         return sdk.ClusterView(not missing, primary, tuple(nodes), missing, paused)
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return why repmgrd would not promote a standby."""
+        """Return, for each standby that repmgrd would not promote, the reason."""
         statuses, primary = await self._statuses(), await self.primary()
         reasons = {}
         for node in self.spec.nodes:
@@ -110,11 +112,11 @@ class RepmgrCluster(pg.OperableServers):
         }
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return what process_ids can find on a member."""
+        """Return the process names that ``process_ids`` accepts."""
         return (DAEMON, "postgres")
 
     async def _statuses(self) -> dict[str, RepmgrStatus]:
-        """Return the status of every member whose server answers."""
+        """Return the status of every member whose server responds."""
         statuses = {}
 
         async def ask(name: str) -> None:
@@ -133,10 +135,10 @@ class RepmgrCluster(pg.OperableServers):
     # starting and stopping
 
     async def start_node(self, node: str) -> None:
-        """Start a member's server and repmgrd. A former primary comes back as a standby, or stays stopped.
+        """Start a member's server and repmgrd. A former primary rejoins as a standby, or stays stopped until it can.
 
-        With a ``rejoin_delay``, or with the operator action ``rejoin`` turned off, it starts as the primary that its
-        data say it is, as on a machine that starts PostgreSQL at boot.
+        If ``rejoin_delay`` is set or the operator action ``rejoin`` is disabled, a former primary starts as a
+        primary again, as it would on a machine that starts PostgreSQL at boot.
         """
         await self._start(node, rejoin=self._may_rejoin(node) and not settings.rejoin_delay_s(self.spec))
 
@@ -165,7 +167,7 @@ class RepmgrCluster(pg.OperableServers):
             await member.start_daemon()
 
     async def _start_standby(self, node: str) -> None:
-        """Start a standby, and have it follow the new primary if there was a failover while it was away."""
+        """Start a standby, and rejoin it to the new primary if it missed a failover."""
         member = self.member(node)
         await member.start_server()
         primary, status = await self.primary(), (await self._statuses()).get(node)
@@ -177,7 +179,10 @@ class RepmgrCluster(pg.OperableServers):
             await self._rejoin(node, primary)
 
     async def _start_primary(self, node: str) -> bool:
-        """Start a node whose data are a primary's, as a standby if it was replaced; returns whether it runs."""
+        """Start a node that has a primary's data directory, as a standby if it has been replaced.
+
+        Return whether it is running. It stays stopped if it has been replaced but cannot rejoin yet.
+        """
         member = self.member(node)
         primary = await self.primary()
         if primary is not None and primary != node and await self._reaches(node, primary):
@@ -193,7 +198,7 @@ class RepmgrCluster(pg.OperableServers):
         return True
 
     async def _reaches(self, node: str, other: str) -> bool:
-        """Return whether a node's host gets an answer from another's server over the lab's network."""
+        """Return whether the host of ``node`` can query the server of ``other`` over the lab's network."""
         try:
             await self.member(node).server.ask(self.address(other), "SELECT", REACH_TIMEOUT_S)
         except (sdk.ClusterError, TimeoutError):
@@ -201,7 +206,10 @@ class RepmgrCluster(pg.OperableServers):
         return True
 
     async def operate(self, say: sdk.Progress) -> None:
-        """Until cancelled, take back each former primary once it can reach the other nodes and its delay is over."""
+        """Run the simulated operator until cancelled.
+
+        It rejoins each former primary once ``rejoin_delay`` has passed and the node can reach the cluster.
+        """
         noticed_s: dict[str, float] = {}
         while True:
             await asyncio.sleep(OPERATOR_LOOK_S)
@@ -227,19 +235,19 @@ class RepmgrCluster(pg.OperableServers):
                     say(f"cannot rejoin {node.name}: {error.message}")
 
     async def stop_node(self, node: str) -> None:
-        """Stop a member's repmgrd and server; nothing where its host is off."""
+        """Stop a member's repmgrd and server. Do nothing if its host is powered off."""
         if self.lab.hosts[node].is_on:
             await self.member(node).stop()
 
     async def restart(self, node: str) -> None:
-        """Restart a node's server in the role it has, while no repmgrd may take that for a failure."""
+        """Restart a node in its current role. Every repmgrd is paused meanwhile, to prevent a failover."""
         async with self._paused():
             with sdk.accepted():
                 await self.stop_node(node)
                 await self.start_node(node)
 
     async def set_paused(self, on: bool) -> None:
-        """Pause or resume every repmgrd whose server answers, by the call that ``repmgr service pause`` makes."""
+        """Pause or resume repmgrd on every reachable server, with the SQL function of ``repmgr service pause``."""
         for name in await self._statuses():
             try:
                 async with await self.connect(
@@ -261,7 +269,7 @@ class RepmgrCluster(pg.OperableServers):
     # leadership
 
     async def switchover(self, target: str | None) -> str:
-        """Move a healthy primary by the steps of ``repmgr standby switchover``, which itself needs SSH."""
+        """Switch over with the steps of ``repmgr standby switchover``. That command itself would need SSH."""
         view = await self.view()
         if view.primary is None:
             raise sdk.ClusterError(
@@ -271,7 +279,7 @@ class RepmgrCluster(pg.OperableServers):
         return await self._promote(view, [node for node in view.nodes if node.state == "streaming"], target)
 
     async def failover(self, target: str | None) -> str:
-        """Stop the primary if there is one and promote target, by default the standby that has replayed most."""
+        """Stop the primary, if any, and promote ``target``. The default is the standby that has replayed most WAL."""
         view = await self.view()
         standbys = [node for node in view.nodes if node.role is not sdk.Role.PRIMARY and node.lsn is not None]
         return await self._promote(view, standbys, target)
@@ -300,7 +308,7 @@ class RepmgrCluster(pg.OperableServers):
         return target
 
     async def _follow(self, node: sdk.NodeView, primary: str) -> None:
-        """Have a standby or the witness follow a new primary; nothing for one that does not answer."""
+        """Point a standby or the witness at a new primary, unless it is unreachable or in maintenance."""
         is_away = node.state == "unreachable" or node.name in await self.in_maintenance()
         if node.name == primary or node.role is sdk.Role.PRIMARY or is_away:
             return
@@ -314,7 +322,7 @@ class RepmgrCluster(pg.OperableServers):
     # nodes and settings
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Write every member's files with these parameters and have the servers that run read them."""
+        """Write these parameters to every node's configuration, and reload the running servers."""
         self.spec = pg.with_parameters(self.spec, parameters)
         await self._reconfigure()
 
@@ -326,7 +334,7 @@ class RepmgrCluster(pg.OperableServers):
                 await server.reload()
 
     async def reseed(self, node: str) -> None:
-        """Replace a standby's data by a new clone of the primary."""
+        """Replace a standby's data with a new clone of the primary."""
         await self.require_reseedable(node)
         member = self.member(node)
         async with member.locked():
@@ -335,7 +343,7 @@ class RepmgrCluster(pg.OperableServers):
         await self.wait_until_streaming(node)
 
     async def add_node(self, node: sdk.NodeSpec) -> None:
-        """Make a host for a node, clone the primary to it and register it."""
+        """Create a host for a node, clone the primary to it and register it."""
         await self.join_host(node)
         await self.reseed(node.name)
         await self._reconfigure()
@@ -355,7 +363,10 @@ class RepmgrCluster(pg.OperableServers):
             await self.lab.remove_host(node)
 
         async def refused() -> str:
-            """Do what ``repmgr standby unregister`` does, which leaves the slot and fails when it is repeated."""
+            """Unregister the node and drop its slot. Return the error, or "" on success.
+
+            This uses SQL because ``repmgr standby unregister`` leaves the slot behind and fails if repeated.
+            """
             try:
                 async with await self.connect(primary, database=settings.DATABASE) as connection:
                     await connection.execute("DELETE FROM repmgr.nodes WHERE node_name = %s", (node,))
@@ -372,11 +383,11 @@ class RepmgrCluster(pg.OperableServers):
         await self._reconfigure()
 
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> sdk.Host:
-        """Return a standby's host. Raises ClusterError for the primary, and while there is none."""
+        """Return a standby's host. Raises ClusterError if the node is the primary or the cluster has no primary."""
         return self.standby_host(node, act, await self.primary(), must_be_on=must_be_on)
 
     async def wait_until_streaming(self, node: str) -> None:
-        """Wait until a standby streams and has its repmgrd. Raises ClusterError with its last log lines."""
+        """Wait until a standby streams and its repmgrd runs. On a timeout, raises ClusterError with log lines."""
 
         async def unmet() -> str:
             state = (await self.view()).node(node).state

@@ -1,4 +1,4 @@
-"""Reads containers of repmgr: Bitnami's postgresql-repmgr, and images that bring their own repmgr.conf.
+"""Imports repmgr containers: Bitnami's postgresql-repmgr, and images that have their own repmgr.conf.
 
 Source: the scripts of the image bitnami/postgresql-repmgr.
 """
@@ -23,7 +23,7 @@ BITNAMI_VARIABLES: Final = {
     "REPMGR_DEGRADED_MONITORING_TIMEOUT": ("degraded_monitoring_timeout", 5),
     "REPMGR_MASTER_RESPONSE_TIMEOUT": ("async_query_timeout", 20),
 }
-"""The setting that each variable becomes, and the image's default."""
+"""Maps each variable to its repmgr.conf setting and the image's default."""
 
 _FENCING: Final = (
     "child_nodes_check_interval",
@@ -32,7 +32,7 @@ _FENCING: Final = (
 )
 _PARTNERS: Final = re.compile(r"(PRIMARY|MASTER|UPSTREAM)_(HOST|NODE)$|PARTNER_NODES|PEERS")
 _HINTED: Final = 4
-"""The strength of a variable that a client of the cluster may have too, such as repmgr's password."""
+"""The weight of weak evidence: a variable that a client may also have, such as repmgr's password."""
 
 _CONNECT_TIMEOUT_S: Final = 5
 _DEFAULT: Final = "the Bitnami image's default"
@@ -45,7 +45,10 @@ class RepmgrContainers:
     starts = r"repmgrd|(?<=postgresql-repmgr/)run\.sh"
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
-        """Return the witness, or a node of the cluster that its first primary names."""
+        """Classify the container as the witness or as a node, or return None if it shows no sign of repmgr.
+
+        A node's cluster is named after the first container to which its partner variables link it.
+        """
         variable = next(
             (
                 value
@@ -73,7 +76,7 @@ class RepmgrContainers:
         return ContainerRole(MANAGED, at, cluster=_first_partner(container, project), name=name)
 
     def read(self, cluster: ContainerCluster, draft: pg.Draft) -> None:
-        """Take the primary, the witness, priorities, repmgrd's settings and the servers' parameters."""
+        """Add the primary, the witness, the priorities, repmgrd's settings and the server parameters to the draft."""
         for witness in cluster.others.get("witness", [])[:1]:
             draft.service("witness", witness.name, witness.at)
             draft.accept(witness.at, "the repmgr witness")
@@ -115,7 +118,11 @@ class RepmgrContainers:
 
 
 def _first_partner(container: Container, project: Sequence[Container]) -> str:
-    """Return the first of the containers that variables link with this one, or "" if the project has no such links."""
+    """Return the name of the first container in this one's group, or "" if the project has no partner variables.
+
+    A group consists of the containers that name each other, directly or indirectly, in ``_PARTNERS``
+    variables.
+    """
     named = {
         one: " ".join(value for key, value in one.env.items() if _PARTNERS.search(key)) for one in project
     }
@@ -159,7 +166,7 @@ def _number(value: Text) -> int:
 
 
 def _take_variables(draft: pg.Draft, container: Container, node: pg.DraftNode) -> None:
-    """Take what Bitnami's image writes into repmgr.conf. A mounted file overrides it."""
+    """Import the variables that Bitnami's image writes to repmgr.conf. A mounted file overrides them."""
 
     def take(value: Text, name: str, setting: int | str) -> None:
         draft.take(value.at, ("repmgr", name), setting, precedence=pg.Precedence.WEAK)

@@ -45,7 +45,7 @@ REPMGR: Final = DefaultsTable(
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
-    """Return the settings of repmgr and its servers, as on the first primary."""
+    """Return the repmgr and PostgreSQL settings as they are rendered for the initial primary."""
     options = {f"conninfo.{name}": value for name, value in settings.connection_options(spec).items()}
     stated = {
         *section.REPMGR.of(spec),

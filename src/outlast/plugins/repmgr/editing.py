@@ -1,4 +1,4 @@
-"""Changes repmgr.conf, and the variables from which Bitnami's image writes it."""
+"""Edits repmgr.conf, or the variables from which Bitnami's image generates it."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _PATHS: Final = {
 
 
 def _settings(change: pg.SettingsChange) -> dict[str, JsonValue]:
-    """Return the lines that are the same in every repmgr.conf, which conninfo and the built-in fence are not."""
+    """Return the changed settings that are the same on every node: all but conninfo and the built-in fence."""
     stated = change.named("repmgr").items()
     return {
         name: value for name, value in stated if name != "conninfo" and (name, value) != (_FENCE, "fence")
@@ -40,7 +40,7 @@ def _settings(change: pg.SettingsChange) -> dict[str, JsonValue]:
 
 
 def _stated_paths(change: pg.SettingsChange) -> dict[str, dict[str, str]]:
-    """Return the absolute pg_bindir and data_directory that each of the user's repmgr.conf files states."""
+    """Return the absolute ``pg_bindir`` and ``data_directory`` that each of the user's repmgr.conf files sets."""
     paths = {}
     with change.snapshot.active():
         for file in list(change.snapshot.names.values()):
@@ -79,16 +79,16 @@ class RepmgrEditor(pg.ConfigEditor):
     is_always_strict = True
 
     def edits(self, sources: Sequence[Source], change: pg.SettingsChange) -> Iterator[pg.Texts]:
-        """Change every node's file."""
+        """Yield the edited repmgr.conf files."""
         origins = {str(path[-1]): at for path, at in change.origins.items() if path[0] == "repmgr"}
         yield pg.with_assignments(sources, _settings(change), origins)
 
     def follow_up(self, sources: Sequence[Source], change: pg.SettingsChange) -> Sequence[str]:
-        """Restart the daemon."""
+        """Return the steps after the edit: repeat it on every node, and restart repmgrd."""
         return ["Make this change on every node.", _RESTART]
 
     def steps(self, change: pg.SettingsChange) -> Sequence[str]:
-        """Name the lines."""
+        """Return instructions for applying the change by hand."""
         lines = [f"{name}={pg.conf_value(value)}" for name, value in _settings(change).items()]
         if options := change.named("repmgr").get("conninfo"):
             lines.append(f"{options} in conninfo")
@@ -116,7 +116,7 @@ class BitnamiRepmgrEditor(pg.ConfigEditor):
     formats = ("compose",)
 
     def edits(self, sources: Sequence[Source], change: pg.SettingsChange) -> Iterator[pg.Texts]:
-        """Set the variables of each node's service."""
+        """Yield the Compose files with the variables set in each node's service."""
         names = {setting: variable for variable, (setting, _) in BITNAMI_VARIABLES.items()}
         settings = change.named("repmgr")
         if not settings or not settings.keys() <= names.keys():
@@ -124,5 +124,5 @@ class BitnamiRepmgrEditor(pg.ConfigEditor):
         yield with_variables(sources, change, {names[name]: value for name, value in settings.items()})
 
     def follow_up(self, sources: Sequence[Source], change: pg.SettingsChange) -> Sequence[str]:
-        """Create the containers again."""
+        """Return the step after the edit: recreate the containers."""
         return [pg.untested(RECREATE)]

@@ -1,6 +1,6 @@
-"""Values of Bitnami's chart ``postgresql-ha``: repmgr behind Pgpool-II.
+"""Imports values of Bitnami's ``postgresql-ha`` chart, which runs repmgr behind Pgpool-II.
 
-Source: the chart's values.yaml and templates, in bitnami/charts.
+Source: the chart's values.yaml and templates in bitnami/charts.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _FENCING: Final = {
     "repmgrChildNodesConnectedMinCount": ("child_nodes_connected_min_count", 1),
     "repmgrChildNodesDisconnectTimeout": ("child_nodes_disconnect_timeout", 30),
 }
-"""By the chart's key: the setting of repmgr.conf, and the chart's default."""
+"""Like ``_TIMING``, maps each of the chart's keys to its repmgr.conf setting and the chart's default."""
 
 
 def _matches(values: Values, chart: str) -> bool:

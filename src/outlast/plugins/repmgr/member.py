@@ -18,29 +18,29 @@ DAEMON_LOG: Final = "log/repmgrd.log"
 COMMAND_LOG: Final = "log/repmgr.log"
 START_TIMEOUT_S: Final = 60.0
 COMMAND_TIMEOUT_S: Final = 300.0
-"""Long enough for a clone of whatever size a lab's database has."""
+"""Long enough to clone any database that a lab holds."""
 
 
 @dataclass(frozen=True, slots=True)
 class RepmgrMember:
-    """A server under repmgr. Every method that acts raises ClusterError with the program's own words."""
+    """A server that repmgr manages. If a command fails, the method raises ClusterError with its output."""
 
     server: pg.PostgresServer
 
     @property
     def fence_mark(self) -> Path:
-        """The file that exists while it is a former primary that was stopped until it can rejoin."""
+        """The marker file of a former primary that stays stopped until it can rejoin."""
         return self.server.host.folder / FENCED
 
     def locked(self) -> AbstractAsyncContextManager[None]:
-        """Be the only one who starts or rebuilds it: a healing and a drill's operator may both want to."""
+        """Return the lock for starting or rebuilding this member, which a heal and the operator may do at once."""
         host = self.server.host
         return exclusive_lock(
             host.folder / "rebuild.lock", COMMAND_TIMEOUT_S, f"{host.name} is being rebuilt"
         )
 
     async def run(self, *arguments: str) -> None:
-        """Run ``repmgr ARGUMENTS`` and keep what it says in the host's log."""
+        """Run ``repmgr ARGUMENTS`` on the host, and append its output to the command log."""
         host = self.server.host
         command = f"repmgr {' '.join(arguments[:2])}"
         try:
@@ -54,37 +54,42 @@ class RepmgrMember:
             raise ClusterError(f"{command} failed on {host.name}: {reason}")
 
     async def start_server(self) -> None:
-        """Start the server as what its data say it is, unless it runs."""
+        """Start the server in the role that its data directory has, unless it is already running."""
         if not await self.server.pids():
             await self.server.start(START_TIMEOUT_S)
         self.fence_mark.unlink(missing_ok=True)
 
     async def start_daemon(self) -> None:
-        """Start repmgrd, unless it runs."""
+        """Start repmgrd, unless it is already running."""
         if not await self.daemon_pids():
             process = await self._program(DAEMON, "--daemonize=false", "--no-pid-file")
             await self.server.host.spawn(process)
 
     async def daemon_pids(self) -> list[int]:
-        """Return repmgrd's pid in the host's namespace; [] when it does not run."""
+        """Return the pids of repmgrd in the host's namespace, or [] if it is not running."""
         running = await self.server.host.processes()
         return [process.pid for process in running if process.name == DAEMON and process.state != "Z"]
 
     async def stop(self, mode: str = "fast") -> None:
-        """End repmgrd, then stop the server. mode: as in pg_ctl."""
+        """Kill repmgrd, then stop the server with the given pg_ctl shutdown mode."""
 
         async def runs() -> str:
             return "the process is still running" if await self.daemon_pids() else ""
 
         if pids := await self.daemon_pids():
-            await self.server.host.signal(signal.SIGKILL, pids=pids)  # on SIGTERM it waits for its primary
+            await self.server.host.signal(signal.SIGKILL, pids=pids)  # SIGTERM can hang on its primary
             await wait_for(runs, START_TIMEOUT_S, f"{DAEMON} on {self.server.host.name} to exit")
         if await self.server.pids():
             await self.server.stop(START_TIMEOUT_S, mode)
 
     async def rejoin(self, primary: str) -> bool:
-        """Make it a standby of the server at address primary, by a rewind or a clone; returns True for a clone."""
-        await self.stop("immediate")  # a fast shutdown would report commits that still wait as done
+        """Make this member a standby of the server at the address ``primary``.
+
+        Try a rewind first, and clone if that fails. Return whether it was cloned.
+        """
+        await self.stop(
+            "immediate"
+        )  # a fast shutdown would acknowledge commits that still wait for a standby
         (self.server.data / "postmaster.pid").unlink(missing_ok=True)
         await self._wait_until_registered(primary)
         # Before PostgreSQL 16, pg_rewind sees a promotion only after the next checkpoint.
@@ -98,25 +103,29 @@ class RepmgrMember:
         return False
 
     async def _wait_until_registered(self, primary: str) -> None:
-        """A promoted server takes writes before repmgr records that; until then a rejoin looks for the old one."""
+        """Wait until ``repmgr.nodes`` lists the new primary.
+
+        A promoted server accepts writes before repmgr records the promotion. Until then, a rejoin would look
+        for the old primary.
+        """
         query = "SELECT conninfo FROM repmgr.nodes WHERE type = 'primary' AND active"
 
         async def unmet() -> str:
             registered = await self.server.ask(primary, query, START_TIMEOUT_S, database=DATABASE)
             return "" if registered == conninfo(primary) else "it is not registered as the primary"
 
-        with contextlib.suppress(ClusterError):  # promoted behind its back: then repmgr says so itself
+        with contextlib.suppress(ClusterError):  # if repmgr missed the promotion, the rejoin reports that
             await wait_for(unmet, ELECTION_S, f"{primary} to be registered as the primary")
 
     async def clone(self, primary: str) -> None:
-        """Replace its data by a copy of the server at address primary, start it and register it as a standby."""
+        """Replace the data with a clone of the server at the address ``primary``, then start and register it."""
         await self.stop("immediate")
         await self.run("standby", "clone", "-d", conninfo(primary), "--force", "--fast-checkpoint")
         await self.start_server()
         await self.run("standby", "register", "--force", "--wait-sync")
 
     async def _program(self, name: str, *arguments: str) -> Program:
-        """Return one of repmgr's programs, ready to start: HOME is linked, which a host forgets when it is off."""
+        """Return a repmgr program that is ready to run. This recreates the ``HOME`` link, which a reboot removes."""
         host = self.server.host
         link = Program("ln", ["ln", "-sfn", str(host.folder), HOME], COMMAND_LOG)
         await host.run(link, timeout_s=START_TIMEOUT_S)

@@ -1,4 +1,4 @@
-"""What repmgr and the servers under it are configured with.
+"""Builds and validates the configuration of repmgr and of the servers that it manages.
 
 Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and configuration".
 """
@@ -25,19 +25,19 @@ Member = NodeSpec | ServiceSpec
 USER: Final = "repmgr"
 DATABASE: Final = "repmgr"
 HOME: Final = "/run/node"
-"""On each host, a link to its folder: repmgr hands paths to a shell, and a state folder may have any name."""
+"""A link to the host's directory. repmgr passes paths to a shell, and the real path may contain any character."""
 CONF: Final = "repmgr.conf"
 SERVER_CONF: Final = "server.conf"
-"""A server's parameters. They lie outside its data directory, which rewinds and clones overwrite."""
+"""The file with a server's parameters. It is outside the data directory, which rewinds and clones overwrite."""
 FENCED: Final = "fenced"
 """The file that marks a former primary which is stopped until it can rejoin."""
 
 CONNECT_TIMEOUT_S: Final = 2
-"""What repmgr itself uses where conninfo has no connect_timeout."""
+"""repmgr's own default for a conninfo that has no ``connect_timeout``."""
 CONNECTION_OPTIONS: Final = (
     f"connect_timeout={CONNECT_TIMEOUT_S} keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=4000"
 )
-"""Without these, a repmgrd that is in a query when its primary vanishes waits until the kernel gives up."""
+"""Without these options, a repmgrd whose primary vanishes during a query blocks until the kernel's TCP timeout."""
 CONNECTION_MAXIMA: Final = {
     "connect_timeout": 86_400,
     "keepalives": 1,
@@ -47,7 +47,10 @@ CONNECTION_MAXIMA: Final = {
     "tcp_user_timeout": 86_400_000,
 }
 ELECTION_S: Final = 15.0
-"""For the election, the promotion and the standbys' following; each step first tries the lost primary once more."""
+"""The time allowed for the election, the promotion and repointing the standbys.
+
+Each of these steps first tries to reach the lost primary again.
+"""
 
 DEFAULTS: Final[Mapping[str, int | bool | str]] = {
     "failover": "automatic",
@@ -77,8 +80,10 @@ DEFAULTS: Final[Mapping[str, int | bool | str]] = {
     "conninfo": "",
     "rejoin_delay": 0,
 }
-"""What a cluster file may set. The values are repmgr's defaults, except that failover is automatic. ``rejoin_delay``
-is Outlast's own."""
+"""The settings that a cluster file may contain.
+
+The values are repmgr's defaults, except that failover is automatic. ``rejoin_delay`` is specific to Outlast.
+"""
 _FAST: Final = {
     "monitor_interval_secs": 1,
     "reconnect_attempts": 2,
@@ -106,7 +111,7 @@ def find(version: int | None, origin: pg.Origin = None) -> pg.PostgresInstall:
 
 
 def illegal(spec: ClusterSpec) -> str | None:
-    """Return what of spec repmgr would refuse or silently ignore, None when there is nothing."""
+    """Return why repmgr would reject or silently ignore a part of ``spec``, or None if it is valid."""
     if spec.watchdog:
         return (
             "repmgr does not support a watchdog; set watchdog=off, and use "
@@ -152,7 +157,7 @@ def witnesses(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
 
 
 def node_id(spec: ClusterSpec, member: Member) -> int:
-    """Return a member's number: the host part of its address, which stays the same when other nodes leave."""
+    """Return a member's node id. It is the host part of its address, so it is stable when other nodes leave."""
     return int(IPv4Address(member.address)) - int(IPv4Network(spec.subnet).network_address)
 
 
@@ -162,44 +167,44 @@ def slot_name(spec: ClusterSpec, member: Member) -> str:
 
 
 def priority(node: NodeSpec) -> int:
-    """Return a node's priority in elections; with 0 it is never promoted."""
+    """Return a node's election priority. A node with priority 0 is never promoted."""
     if node.role == "read-only":
         return 0
     return 100 if node.priority is None else node.priority
 
 
 def connection_options(spec: ClusterSpec) -> dict[str, str]:
-    """Return the options in every node's conninfo. ``repmgr.conninfo`` replaces all of Outlast's."""
+    """Return the options in every node's conninfo. If ``repmgr.conninfo`` is set, it replaces all defaults."""
     given = conninfo_to_dict(str(REPMGR.of(spec).get("conninfo", CONNECTION_OPTIONS)))
     return {name: str(value) for name, value in given.items()}
 
 
 def connect_timeout_s(spec: ClusterSpec) -> int:
-    """Return how long one attempt of repmgrd to connect is expected to take; repmgr's own 2 s if it has no limit."""
+    """Return the expected duration of one failed connection attempt: ``connect_timeout``, or 2 s if that is not set."""
     return int(connection_options(spec).get("connect_timeout", 0)) or CONNECT_TIMEOUT_S
 
 
 def conninfo(address: str, options: str = CONNECTION_OPTIONS) -> str:
-    """Return how repmgr connects to a server."""
+    """Return the connection string with which repmgr reaches the server at ``address``."""
     return f"host={address} user={USER} dbname={DATABASE} {options}".strip()
 
 
 def rejoin_delay_s(spec: ClusterSpec) -> int:
-    """Return for how long a former primary is left to itself before a drill's operator takes it back."""
+    """Return how long the simulated operator waits before it rejoins a former primary."""
     return int(REPMGR.of(spec).get("rejoin_delay", 0))
 
 
 def _effective(spec: ClusterSpec) -> dict[str, Any]:
-    """Return the user's settings over the profile's and the defaults. This needs no installed repmgr."""
+    """Return all settings. User settings override the profile and the defaults. repmgr need not be installed."""
     return {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **REPMGR.of(spec)}
 
 
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
-    """Return the settings as repmgr.conf has them. Raises UnavailableError if they name a program that is missing."""
+    """Return the settings as repmgr.conf text. Raises UnavailableError if the fence needs a missing installation."""
     values = _effective(spec)
     if values["child_nodes_disconnect_command"] == "fence":
         command = _fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
-        # The mark only tells the simulated operator that there is a node to rejoin.
+        # The marker file only lets the simulated operator find the node that it must rejoin.
         values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
         name: pg.text(value) for name, value in values.items() if name not in ("rejoin_delay", "conninfo")
@@ -228,7 +233,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
-    """Return a member's configuration files, by path below its host's folder."""
+    """Return a member's configuration files, by path relative to its host's directory."""
     contents = {CONF: _repmgr_conf(spec, member), SERVER_CONF: _server_conf(spec, member)}
     return {
         path: "".join(f"{name} = {pg.quote(value)}\n" for name, value in values.items()).encode()
@@ -239,7 +244,8 @@ def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
 def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     install = find(spec.version, pg.postgres_origin(spec))
     repmgr = f"{install.program('repmgr')} -f {HOME}/{CONF}"
-    # A witness belongs where the primary is: standbys elsewhere promote only while they see that location.
+    # The witness gets the primary's location, because standbys in other locations are promoted only if they
+    # can reach a node there.
     placed = member if isinstance(member, NodeSpec) else spec.primary()
     return {
         "node_id": str(node_id(spec, member)),

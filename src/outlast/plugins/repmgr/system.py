@@ -1,8 +1,8 @@
-"""Brings a repmgr cluster up.
+"""Deploys a repmgr cluster.
 
-    copies of one seed ─▶ primary registers ─▶ standbys stream and register, the witness too ─▶ repmgrd on each
-
-The standbys start from the same copy as the primary, so none needs a clone.
+Every node gets a copy of one seed data directory, so no standby needs to be cloned. The primary registers
+first. Then the standbys start streaming and register, the witness follows, and repmgrd starts on every
+member.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return settings.illegal(spec) or pg.refused_parameters(spec, settings.find)
 
     def unavailable_reason(self, spec: sdk.ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can."""
+        """Return why this machine cannot run ``spec``, or None if it can."""
         try:
             self.postgres(spec)
         except sdk.UnavailableError as error:
@@ -57,7 +57,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return self.illegal(spec)
 
     def server_build(self, spec: sdk.ClusterSpec) -> str:
-        """repmgr installs itself into a PostgreSQL, so a build of it names that server too."""
+        """Return the name of the build that provides the server. A repmgr build includes its own PostgreSQL."""
         return "repmgr" if "repmgr" in spec.bin else super().server_build(spec)
 
     def ports(self, spec: sdk.ClusterSpec) -> Mapping[str, int]:
@@ -66,7 +66,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return {member.name: pg.POSTGRES_PORT for member in members}
 
     async def deploy(self, lab: sdk.Lab, spec: sdk.ClusterSpec, progress: sdk.Progress) -> RepmgrCluster:
-        """Put the cluster on a fresh lab and return once its primary takes writes."""
+        """Deploy the cluster in a new lab, and return once its primary accepts writes."""
         users = (pg.SUPERUSER, pg.REPLICATOR, settings.USER, spec.user)
         cluster = RepmgrCluster(lab, spec, sdk.credentials.generate(lab.folder, users))
         progress("starting PostgreSQL")
@@ -94,17 +94,17 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         await sdk.wait_for_with_logs(missing, TIMEOUT_S, "the cluster to become healthy", cluster, names)
 
     def postgres(self, spec: sdk.ClusterSpec) -> pg.PostgresInstall:
-        """Return a PostgreSQL that has the extension."""
+        """Return a PostgreSQL installation that has repmgr."""
         return settings.find(spec.version, pg.postgres_origin(spec))
 
     async def reported_versions(self, cluster: RepmgrCluster) -> Mapping[str, str]:
-        """Add the version of repmgr."""
+        """Return the versions of the cluster's programs, including repmgr."""
         own = await sdk.printed_version("repmgr", cluster.spec, "repmgr")
         return {**await super().reported_versions(cluster), **own}
 
 
 def _own_database(cluster: RepmgrCluster) -> list[str]:
-    """Return the statements that make repmgr's role and database."""
+    """Return the statements that create repmgr's role and database."""
     return [
         f"CREATE ROLE {settings.USER} SUPERUSER LOGIN {pg.password(cluster.credentials, settings.USER)}",
         f"CREATE DATABASE {settings.DATABASE} OWNER {settings.USER}",
@@ -132,7 +132,10 @@ async def _add_standby(cluster: RepmgrCluster, node: sdk.NodeSpec) -> None:
 
 
 async def _add_witness(cluster: RepmgrCluster, witness: sdk.ServiceSpec) -> None:
-    """Start and register the witness. repmgr refuses one with the cluster's system identifier, so it has no seed."""
+    """Create, start and register the witness.
+
+    It is not copied from the seed, because repmgr rejects a witness that has the cluster's system identifier.
+    """
     lab, spec = cluster.lab, cluster.spec
     host = await lab.add_host(witness.name, witness.address)
     await host.put(sdk.credentials.PASSFILE, cluster.credentials.passfile.read_bytes())

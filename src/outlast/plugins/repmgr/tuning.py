@@ -9,7 +9,11 @@ from outlast.sdk import ClusterSpec, Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """A stall must outlast a ping and all attempts to reconnect, each of which waits for connect_timeout."""
+    """Return the longest stall that is always tolerated and the longest that may be, in seconds.
+
+    To cause a failover, a stall must outlast a ping and every reconnection attempt, each of which waits for
+    ``connect_timeout``.
+    """
     look_s, attempts, pause_s = settings.timing(spec).values()
     connect_s = settings.connect_timeout_s(spec)
     last_s = attempts * connect_s + (attempts - 1) * pause_s
