@@ -49,7 +49,7 @@ PLUGIN = Plugin(
     },
     workloads={"log": ".workloads.log:LogWorkload", "kv": ".workloads.kv:KvWorkload"},
     services={"dns": "outlast.routes.name_service:DnsService"},
-    checks={  # in the order of reports
+    checks={  # in the order in which reports list them
         "acknowledged": _DURABILITY,
         "lost_writes": _DURABILITY,
         "outage": _AVAILABILITY,

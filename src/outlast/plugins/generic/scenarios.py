@@ -17,10 +17,10 @@ _PRIMARY_LOST: Final = (
     Choice("host_power_off", "primary", 3, until_failover=True),
     Choice("host_frozen", "primary", 1, until_failover=True),
 )
-"""After these somebody else must lead: nothing restarts the server while its host is away."""
+"""Faults that force a failover, because nothing can restart the server while its host is down or frozen."""
 
 _MANAGER_LOST: Final = Choice("process_kill", "primary", 3, {"process": "manager"}, until_failover=True)
-"""Its lease in the DCS expires while its server lives on."""
+"""Kills the primary's cluster manager, so that its lease in the DCS expires while PostgreSQL keeps running."""
 
 _NODES: Final = (
     Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),

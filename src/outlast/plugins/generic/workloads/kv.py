@@ -14,15 +14,18 @@ from outlast.workloads.parameters import Parameter, small_int
 from outlast.workloads.routed import RoutedWorkload
 
 VALUES: Final = 5
-"""How many values there are: few, so that a compare-and-set often finds what it expects."""
+"""The number of distinct values. It is small, so that a compare-and-set often finds the expected value."""
 
 _NS_PER_MS: Final = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class KvWorkload(RoutedWorkload):
-    """As ``register`` does on tables: a new register takes an old one's place every so often (key_ms), which keeps the
-    search for a linearization short."""
+    """Operates on a sliding window of keys, as the ``register`` workload does on tables.
+
+    Every ``key_ms``, a new key replaces the oldest. That keeps each key's history short, and the
+    linearizability search fast.
+    """
 
     name: ClassVar[str] = "kv"
     _example_cluster = "etcd"
@@ -37,7 +40,7 @@ class KvWorkload(RoutedWorkload):
     read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield reads, writes and compare-and-sets, evenly."""
+        """Yield reads, writes and compare-and-set operations with equal probability."""
         keys, period_ns = options.params["keys"], options.params["key_ms"] * _NS_PER_MS
         while True:
             key = max(0, now_ns() - options.epoch_ns) // max(1, period_ns) + rng.randrange(max(1, keys))

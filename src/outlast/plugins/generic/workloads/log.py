@@ -1,8 +1,11 @@
 """Workload ``log``: clients append numbered messages to a replicated log, which is read back at the end.
 
-Over the Kafka protocol to any cluster that speaks it, with acks=all and one attempt a message: what a producer's
-retries would hide is what is measured. On etcd a message is a key that is written once. The number is an op's value,
-the partition its key, and the offset that the acknowledgement names its LSN.
+On a cluster that supports the Kafka protocol, each message is sent once, with acks=all. There are no retries,
+because they would hide the failures that the workload measures. On etcd, a message is a key that is written
+once.
+
+In the history, an operation's value is the message number, its key is the partition, and its LSN is the
+acknowledged offset.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from outlast.workloads.routed import RoutedWorkload
 
 @dataclass(frozen=True, slots=True)
 class LogWorkload(RoutedWorkload):
-    """Appends unique numbers. Each client keeps to one partition."""
+    """Appends unique numbers. Each client writes to only one partition."""
 
     name: ClassVar[str] = "log"
     _example_cluster = "raftlog"
@@ -35,11 +38,14 @@ class LogWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Keep pinned clients on partitions that others write: one of their own is out while another node leads it."""
+        """Limit the partitions to the number of ordinary clients, so that pinned clients share theirs.
+
+        A partition with only a pinned client would look unavailable whenever another node is its leader.
+        """
         return {**params, "partitions": min(params["partitions"], clients)}
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield appends; there is nothing to choose."""
+        """Yield appends of unique numbers to the client's partition."""
         partition = process % max(1, options.params.get("partitions", 1))
         n = 0
         while True:
@@ -48,9 +54,15 @@ class LogWorkload(RoutedWorkload):
 
 
 def contents_of(partitions: Mapping[int, tuple[I64, I64]], workload: str = "log") -> Contents:
-    """Return what a log holds, as a final read has it: from each partition's values in log order, and their offsets.
+    """Build the contents of a log for the final read.
 
-    ``log``, or the workload's name: all values, sorted. ``log@P``, ``log@P/offsets``: those of partition P in order.
+    Args:
+        partitions: Each partition's values in log order, and their offsets.
+        workload: The prefix of the result's keys, shown as ``log`` below.
+
+    Returns:
+        A mapping in which ``log`` holds all values, sorted. ``log@P`` and ``log@P/offsets`` hold the values
+        and the offsets of partition P, in log order.
     """
     contents: dict[str, I64] = {}
     for number, (values, offsets) in partitions.items():
