@@ -1,4 +1,4 @@
-"""The Raft-replicated log as a system under test: ``python -m raftlog`` on hosts of a lab."""
+"""raftlog, the Raft-replicated log, as a system under test. Each host of a lab runs ``python -m raftlog``."""
 
 from outlast.registry import Plugin
 

@@ -1,7 +1,8 @@
-"""A client of raftlog's registers, over its admin port: writes go to the leader, reads to any member.
+"""A client for raftlog's registers, which uses the admin port. Writes go to the leader, and reads to any member.
 
-Each client reads at a member of its own, so that a member that was cut off is asked too; raftlog promises a
-linearizable answer or none. Outcomes: the docstring of raftlog's admin/api.py.
+Each client reads from its own assigned member, so that partitioned members also receive reads. raftlog
+guarantees that a read is either linearizable or fails. The docstring of raftlog's ``admin/api.py`` defines
+the outcome of each HTTP status.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _NOT_DONE: Final = (421, 429, 413)
 
 
 class RaftlogRegisters:
-    """Reads, writes and compares-and-sets registers."""
+    """Performs reads, writes and compare-and-set operations on registers."""
 
     def __init__(self, config: WorkerConfig, number: int) -> None:
         self._addresses = addresses_of(config.dsn)
@@ -34,7 +35,10 @@ class RaftlogRegisters:
         self._near: HttpConnection | None = None
 
     async def connect(self) -> None:
-        """Ask all members who leads and connect to the one named in the newest term, and to the client's own."""
+        """Connect to the client's own member, and to the leader that is reported for the highest term.
+
+        A pinned client uses its own member for writes too.
+        """
         leader = self._own if self._pinned else await self._find_leader()
         self._leader = await HttpConnection.open(*leader)
         with contextlib.suppress(OSError, TimeoutError):
@@ -42,7 +46,7 @@ class RaftlogRegisters:
                 self._near = await HttpConnection.open(*self._own)
 
     async def call(self, call: Invocation) -> Reply:
-        """Send one op."""
+        """Perform one operation and return its outcome."""
         assert call.txn is not None
         path = f"/kv/{self._prefix}-{call.key}"
         f = call.txn.f
@@ -72,11 +76,11 @@ class RaftlogRegisters:
             return Reply(Outcome.OK, int(body), self._name(connection))
         if status == 404:
             return Reply(Outcome.OK, "[null]", self._name(connection))
-        # A read that was not answered changed nothing.
+        # A read changes nothing, so an error is a definite failure.
         return Reply(Outcome.FAIL, None, self._name(connection), 0, _words(status, body), keep=False)
 
     def close(self) -> None:
-        """Drop both connections."""
+        """Close both connections."""
         for connection in (self._leader, self._near):
             if connection is not None:
                 connection.close()
@@ -92,7 +96,7 @@ class RaftlogRegisters:
         return addresses_of(max(named)[1])[0]
 
     async def _ask(self, address: tuple[str, int]) -> tuple[int, str]:
-        """Return (term, the leader's admin address or "") as a member says."""
+        """Return a member's term, and the admin address of its leader or "" if it knows none."""
         async with asyncio.timeout(ASK_TIMEOUT_S):
             connection = await HttpConnection.open(*address)
             try:

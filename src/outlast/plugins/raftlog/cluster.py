@@ -1,4 +1,4 @@
-"""A running raftlog cluster: what its members show over their admin ports, and what can be asked of them."""
+"""The status of a running raftlog cluster and the operations on it, through the members' admin ports."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 ENTRY: Final = "raftlog.cli:main"
 KEY_TIMEOUT_S: Final = 12.0
-"""raftlog itself gives up after 10 s."""
+"""Longer than raftlog's own request timeout of 10 s."""
 
 
 def _total(status: Mapping[str, Any], index: str) -> int:
@@ -28,7 +28,10 @@ def _total(status: Mapping[str, Any], index: str) -> int:
 
 
 class RaftlogCluster(ConsensusCluster):
-    """Members that serve the Kafka protocol. Leader and term are shard 0's; a position is the sum over all shards."""
+    """A cluster of members that serve the Kafka protocol.
+
+    The reported leader and term are those of shard 0. A log position is the sum of the indexes of all shards.
+    """
 
     _config_files = (settings.CONFIG,)
     process: ClassVar[str] = settings.PROCESS
@@ -39,7 +42,7 @@ class RaftlogCluster(ConsensusCluster):
         self._names = {number: name for name, number in settings.node_ids(spec).items()}
 
     async def ask(self, node: NodeSpec) -> MemberLook:
-        """Ask for a member's status."""
+        """Return a member's status."""
         status = await self._status(node)
         leader = self._names.get(int(status["leader"]), "")
         has_leaders = all(shard["leader"] for shard in status["shards"])
@@ -53,7 +56,7 @@ class RaftlogCluster(ConsensusCluster):
         )
 
     async def position(self) -> int:
-        """Return the sum of the shards' commit indices, each by its leader. Raises ClusterError while one has none."""
+        """Return the sum of each shard's highest commit index. Raises ClusterError if a shard has no leader."""
         answers = await asyncio.gather(*map(self._shards_of, self.spec.nodes))
         replicas = list(zip(*filter(None, answers), strict=True))
         if not replicas or not all(any(one["role"] == "leader" for one in shard) for shard in replicas):
@@ -67,7 +70,7 @@ class RaftlogCluster(ConsensusCluster):
             return []
 
     async def start_server(self, node: NodeSpec) -> None:
-        """Start raftlog, as a fork of its host's init, which has imported it already."""
+        """Start raftlog by forking the host's init process, which has already imported it."""
         environment = dict(self.spec.environment)
         if not self.spec.fsync:
             environment[settings.NO_FSYNC] = "1"
@@ -78,14 +81,17 @@ class RaftlogCluster(ConsensusCluster):
         )
 
     async def transfer(self, leader: NodeSpec, target: NodeSpec) -> None:
-        """Ask the leader to hand over."""
+        """Ask the leader to transfer leadership to ``target``."""
         number = settings.node_ids(self.spec)[target.name]
         answer = await self._request(leader, "POST", f"/transfer/{number}")
         if answer.status != 200:
             raise ClusterError(f"{leader.name} refused to transfer leadership: {answer.status} {answer.body}")
 
     async def takes_writes(self) -> str:
-        """Return "" when some member can read linearizably, which needs a leader that a majority confirms."""
+        """Return why the cluster cannot accept writes, or "" if it can.
+
+        The test is a linearizable read on any member, which needs a leader that a majority confirms.
+        """
         last = "no member is reachable"
         for node in self.spec.nodes:
             try:
@@ -99,7 +105,10 @@ class RaftlogCluster(ConsensusCluster):
         return last
 
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return a checksum of each partition and of the registers, once position is applied."""
+        """Return the checksums of a member's partitions and registers.
+
+        Return None if the member is unreachable or has not yet applied ``position``.
+        """
         try:
             status = await self._status(self.node(node), "/status?registers=1")
         except (OSError, ValueError):
@@ -116,7 +125,7 @@ class RaftlogCluster(ConsensusCluster):
         return NodeContent(node, _total(status, "applied_index"), hashes, counts)
 
     async def put_key(self, node: str, key: str, value: str) -> None:
-        """Write a register: ask a member, and if it says who leads, that one."""
+        """Write a register through a member, following at most one redirect to the leader."""
         asked = self.node(node)
         for _ in range(2):
             answer = await self._key_request(asked, "PUT", key, value)
@@ -128,7 +137,7 @@ class RaftlogCluster(ConsensusCluster):
             raise ClusterError(f"{asked.name} returned HTTP {answer.status}: {answer.field('error')}")
 
     async def get_key(self, node: str, key: str) -> str | None:
-        """Return what a member says that a register holds, linearizably."""
+        """Read a register linearizably through a member. Return None if it does not exist."""
         answer = await self._key_request(self.node(node), "GET", key)
         if answer.status not in (200, 404):
             raise ClusterError(f"{node} returned HTTP {answer.status}: {answer.field('error')}")

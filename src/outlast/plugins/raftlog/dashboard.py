@@ -1,4 +1,4 @@
-"""A Raft-replicated log."""
+"""The Grafana dashboard for raftlog."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""raftlog as the exporter sees it, over its admin API."""
+"""The exporter's probe for raftlog, which uses the admin API."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.systems import http
 
 
 async def look_at_raftlog(members: Sequence[ExporterTarget]) -> StoreSample:
-    """Return what every member of a raftlog says of itself, and whether one of them answers a linearizable read."""
+    """Return the status of every member, and whether any of them can serve a linearizable read."""
     answers, reads = await asyncio.gather(
         asyncio.gather(*(_status(member) for member in members)),
         asyncio.gather(*(_can_read(member) for member in members)),

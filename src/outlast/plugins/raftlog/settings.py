@@ -1,4 +1,4 @@
-"""A raftlog member's config file, and what its settings promise. docs/systems/raftlog.md says what each key means."""
+"""A raftlog member's configuration file and expected downtime. docs/systems/raftlog.md describes each key."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.systems.base import OutageModel
 
 KAFKA_PORT: Final = 9092
 PUBLISHED_PORT: Final = 9093
-"""Where clients of the machine come in: they are told 127.0.0.1 and each member's published port."""
+"""The Kafka port for clients outside the lab. It advertises 127.0.0.1 and each member's published port."""
 
 PEER_PORT: Final = 9192
 ADMIN_PORT: Final = 8092
@@ -21,25 +21,29 @@ NO_FSYNC: Final = "RAFTLOG_UNSAFE_NO_FSYNC"
 
 PROFILES: Final = {"default": "default", "fast": "tuned"}
 ELECTION_S: Final = {"default": 1.0, "fast": 0.4}
-"""Within which raftlog promises a new leader, by our profile's name."""
+"""The time within which raftlog elects a new leader, by the name of Outlast's profile."""
 
 MARGIN_S: Final = 5.0
 
 
 def node_ids(spec: ClusterSpec) -> dict[str, int]:
-    """Return each node's id: its place in the spec, from 1."""
+    """Return each node's id, which is its 1-based position in the spec."""
     return {node.name: number for number, node in enumerate(spec.nodes, start=1)}
 
 
 def config(spec: ClusterSpec, node: NodeSpec, published: Mapping[str, int]) -> str:
-    """Return a node's config file. published: each node's port on 127.0.0.1 of the machine."""
+    """Return a node's configuration file.
+
+    Args:
+        published: Each node's published port on the machine's loopback interface.
+    """
     ids = node_ids(spec)
     lines = [
         f'cluster = "{spec.name}"',
         f"node_id = {ids[node.name]}",
         'data_dir = "data"',
         f"shards = {spec.shards}",
-        "allow_plaintext = true",  # the lab's network is its own, and its ports are published on loopback
+        "allow_plaintext = true",  # the lab's network is private, and its ports are published on loopback
         f'profile = "{PROFILES[spec.profile]}"',
     ]
     for peer in spec.nodes:

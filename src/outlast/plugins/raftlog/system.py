@@ -1,4 +1,4 @@
-"""Brings a raftlog cluster up: one process a host, which elect among themselves."""
+"""Deploys a raftlog cluster, with one process on each host. The members elect a leader themselves."""
 
 from __future__ import annotations
 
@@ -34,24 +34,24 @@ class RaftlogSystem(MemberSystem[RaftlogCluster]):
     monitoring = on_demand(".monitoring:MONITORING")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why ``spec`` is invalid on any machine, or None if it is valid."""
         return no_tls(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can."""
+        """Return why this machine cannot run ``spec``, or None if it can."""
         if (error := extras.missing(self.name)) is not None:
             return error.reason
         return self.illegal(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return what is published, by name: the port on the member's own host."""
+        """Return the ports to publish, by name. Each value is the port on the member's own host."""
         return {
             **{node.name: settings.PUBLISHED_PORT for node in spec.nodes},
             **{f"{node.name}/admin": settings.ADMIN_PORT for node in spec.nodes},
         }
 
     async def configure(self, cluster: RaftlogCluster) -> None:
-        """Write each member's configuration, which names the published ports of all."""
+        """Write each member's configuration, which includes the published ports of all members."""
         lab, spec = cluster.lab, cluster.spec
         published = {node.name: lab.published[node.name].port for node in spec.nodes}
         for node in spec.nodes:
