@@ -1,4 +1,4 @@
-"""The etcd members of a cluster manager, seen as an etcd cluster that workloads and faults can address."""
+"""Presents a cluster manager's etcd members as an etcd cluster that workloads and faults can target."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from outlast.systems.base import Cluster
 
 MEMBERS_MIN: Final = 3
 _ALL_KEYS: Final = {"key": "AA==", "range_end": "AA=="}
-"""A zero byte at both ends, in base64, is etcd's range of all keys."""
+"""In etcd, a range with a zero byte at both ends covers all keys. The bytes are base64-encoded."""
 
 
 class EtcdDcs(EtcdCluster):
-    """The DCS of a running cluster. Its manager goes on using it.
+    """The DCS of a running cluster. The cluster's manager keeps using it during the test.
 
     Args:
         owner: The cluster that the DCS belongs to.
         members: Its etcd members.
-        start_member: Starts the member of that name as the owner does.
+        start_member: Starts the named member in the same way as the owner does.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class EtcdDcs(EtcdCluster):
         return int(header["revision"])
 
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return a hash of the member's own copy of all keys at a revision; None until it has that revision."""
+        """Return a hash of the member's local copy of all keys at a revision, or None if it cannot serve that yet."""
         request = {**_ALL_KEYS, "revision": position, "serializable": True}
         try:
             pairs = (await self._key_request(node, "/v3/kv/range", request)).field("kvs")

@@ -1,7 +1,9 @@
-"""Clients of etcd's v3 API over its JSON gateway: registers, and a log whose messages are keys written once.
+"""Clients for etcd's v3 JSON gateway: one for registers, and one for a log in which each message is a new key.
 
-Every member takes every request and passes it on to the leader, so each client has a member of its own and turns to the
-next when that one does not answer. https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
+Any member accepts any request and forwards it to the leader. Each client therefore starts on its own member,
+and moves to the next one whenever it reconnects.
+
+Source: https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
 """
 
 from __future__ import annotations
@@ -21,9 +23,10 @@ from outlast.workloads.protocol_client import ClientFactory, Contents, Reply, ad
 
 PAGE: Final = 5_000
 _NOT_DONE: Final = ("too many requests", "request is too large")
-"""Errors that etcd gives before it proposes anything (server/etcdserver/v3_server.go).
+"""Errors that etcd returns before it proposes a write, so the write has definitely failed.
 
-"database space exceeded" is not one: the write that crosses the quota is applied first (apply/quota.go).
+See server/etcdserver/v3_server.go. "database space exceeded" is not such an error, because the write that
+exceeds the quota is applied first (apply/quota.go).
 """
 
 
@@ -44,13 +47,13 @@ class EtcdClient:
         self._connection = await HttpConnection.open(host, port)
 
     def close(self) -> None:
-        """Drop the connection."""
+        """Close the connection."""
         if self._connection is not None:
             self._connection.close()
         self._connection = None
 
     async def post(self, path: str, body: object) -> tuple[int, dict[str, Any], str]:
-        """Send a request; return status, answer, and the member's name. Raises OSError."""
+        """Send a request, and return the HTTP status, the decoded response and the member's name. Raises OSError."""
         connection = self._connection
         if connection is None:
             raise ConnectionError("not connected")
@@ -64,7 +67,7 @@ class EtcdClient:
 
 
 class EtcdLog(EtcdClient):
-    """Appends a message: a put of a key that nobody else writes. Its place is its revision."""
+    """Appends each message by putting a unique key. The revision of the put is the message's offset."""
 
     async def call(self, call: Invocation) -> Reply:
         """Put one message."""
@@ -77,10 +80,10 @@ class EtcdLog(EtcdClient):
 
 
 class EtcdRegisters(EtcdClient):
-    """Reads, writes and compares-and-sets registers."""
+    """Performs reads, writes and compare-and-set operations on registers."""
 
     async def call(self, call: Invocation) -> Reply:
-        """Send one op."""
+        """Perform one operation and return its outcome."""
         assert call.txn is not None
         key = f"{self._prefix}/{call.key}"
         f = call.txn.f
@@ -103,13 +106,16 @@ class EtcdRegisters(EtcdClient):
 
 
 async def read_etcd_log(config: WorkerConfig) -> Contents:
-    """Return all messages, as of one revision, in the order of the revisions that made them."""
+    """Read all messages at a single revision, and return them in the order in which they were created."""
     client = EtcdClient(config, 0)
     await client.connect()
     try:
         values: list[int] = []
         revisions: list[int] = []
-        first, end = f"{config.target}/".encode(), f"{config.target}0".encode()  # 0 comes after /
+        first, end = (
+            f"{config.target}/".encode(),
+            f"{config.target}0".encode(),
+        )  # "0" is the character after "/"
         revision = 0
         while True:
             wanted = {"key": _code(first), "range_end": _code(end), "limit": PAGE, "revision": revision}

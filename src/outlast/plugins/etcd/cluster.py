@@ -19,15 +19,18 @@ from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 MARGIN_S: Final = 5.0
 RELINK_S: Final = 5.0
-"""A member drops a peer's connection that is silent for so long, then dials anew, profile or not. Source: etcd,
-server/etcdserver/api/rafthttp/peer.go, DefaultConnReadTimeout."""
+"""A member closes a peer connection that has been silent for this long, and then reconnects.
+
+The profile does not change it. Source: ``DefaultConnReadTimeout`` in etcd's
+server/etcdserver/api/rafthttp/peer.go.
+"""
 
 KEY_TIMEOUT_S: Final = 8.0
-"""etcd itself gives up after 5 s and an election time-out more (server/etcdserver/config.go, ReqTimeout)."""
+"""Longer than etcd's own request timeout of 5 s plus election time (``ReqTimeout``, server/etcdserver/config.go)."""
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return the outage that the timing allows: a follower waits one to two election time-outs, then they vote."""
+    """Return the expected downtime. A follower starts an election after one to two election timeouts."""
     election_s = member.timing_of(spec, len(spec.nodes)).election_ms / 1000
     return OutageModel(
         2 * election_s + MARGIN_S,
@@ -37,7 +40,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 class EtcdCluster(ConsensusCluster):
-    """etcd members on hosts of their own."""
+    """An etcd cluster with one member on each host."""
 
     process: ClassVar[str] = member.PROCESS
     port: ClassVar[int] = member.CLIENT_PORT
@@ -47,7 +50,7 @@ class EtcdCluster(ConsensusCluster):
         self._names: dict[str, str] = {}
 
     async def ask(self, node: NodeSpec) -> MemberLook:
-        """Ask for a member's status; the first time that somebody leads, ask all for their ids."""
+        """Return a member's status. If its leader's id is not known yet, first fetch the ids of all members."""
         status = await member.status(self.lab, node, LOOK_TIMEOUT_S)
         if status.leader not in ("0", *self._names):
             for peer in self.spec.nodes:
@@ -70,14 +73,17 @@ class EtcdCluster(ConsensusCluster):
         )
 
     async def transfer(self, leader: NodeSpec, target: NodeSpec) -> None:
-        """Ask the leader to hand over."""
+        """Ask the leader to transfer leadership to ``target``."""
         to = await member.status(self.lab, target, LOOK_TIMEOUT_S)
         answer = await self._request(leader, "/v3/maintenance/transfer-leadership", {"targetID": to.id}, 10.0)
         if answer.status != 200:
             raise ClusterError(f"{leader.name} refused to transfer leadership: {answer.status} {answer.body}")
 
     async def takes_writes(self) -> str:
-        """Return "" when etcd can be read linearizably, which needs a leader that a majority confirms."""
+        """Return why the cluster cannot accept writes, or "" if it can.
+
+        The test is a linearizable read, which needs a leader that a majority confirms.
+        """
         try:
             await member.get(self.lab, self.spec.nodes, "outlast", LOOK_TIMEOUT_S)
         except ConnectionError as error:
@@ -85,7 +91,10 @@ class EtcdCluster(ConsensusCluster):
         return ""
 
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return etcd's own hash of all keys at its newest revision, once position is applied."""
+        """Return etcd's own hash of a member's keys at its newest revision.
+
+        Return None if the member is unreachable or has not yet applied ``position``.
+        """
         try:
             status = await member.status(self.lab, self.node(node), LOOK_TIMEOUT_S)
             if status.applied < position:
@@ -103,18 +112,18 @@ class EtcdCluster(ConsensusCluster):
         )
 
     async def put_key(self, node: str, key: str, value: str) -> None:
-        """Have a member write a key, through the leader."""
+        """Write a key through a member, which forwards the request to the leader."""
         await self._key_request(node, "/v3/kv/put", {"key": _code(key), "value": _code(value)})
 
     async def get_key(self, node: str, key: str) -> str | None:
-        """Return what a member says that a key holds, linearizably."""
+        """Read a key linearizably through a member. Return None if it does not exist."""
         pairs = (await self._key_request(node, "/v3/kv/range", {"key": _code(key)})).field("kvs")
         return (
             base64.b64decode(str(pairs[0]["value"])).decode() if isinstance(pairs, list) and pairs else None
         )
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the client addresses, for both kinds of load."""
+        """Return the members' client addresses, as routes for both the log and the key-value workloads."""
         addresses = ",".join(f"{node.address}:{member.CLIENT_PORT}" for node in self.spec.nodes)
         return tuple(RouteView(name, "etcd", addresses, None) for name in ("log-primary", "kv-primary"))
 

@@ -16,7 +16,7 @@ ETCD: Final = DefaultsTable(
     {
         **{
             name: default for name, (default, _) in OPTIONS.items() if name != "pre-vote"
-        },  # 3.4 and 3.5 disagree
+        },  # the default of pre-vote differs between 3.4 and 3.5
         "logger": "zap",
         "unsafe-no-fsync": "false",
         "GOGC": "100",
@@ -33,11 +33,11 @@ ETCD: Final = DefaultsTable(
 
 
 def rendered_members(spec: ClusterSpec, members: int, environment: Mapping[str, str]) -> RenderedSettings:
-    """Return the settings of an etcd with that many members."""
+    """Return the settings of an etcd cluster that has the given number of members."""
     stated = {*etcd_options(section.ETCD.of(spec)), "unsafe-no-fsync"}
     return RenderedSettings(ETCD, {**member_options(spec, members), **environment}, stated)
 
 
 def rendered(spec: ClusterSpec, _major: int = 0) -> list[RenderedSettings]:
-    """Return the settings of the system etcd."""
+    """Return the settings of a standalone etcd cluster."""
     return [rendered_members(spec, len(spec.nodes), {})]

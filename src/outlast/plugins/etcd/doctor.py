@@ -1,4 +1,4 @@
-"""What ``outlast doctor`` checks of etcd on this machine."""
+"""The check that ``outlast doctor`` runs on this machine's etcd."""
 
 from __future__ import annotations
 

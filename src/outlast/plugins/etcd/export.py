@@ -1,4 +1,4 @@
-"""etcd's options for the user's own machines."""
+"""Exports etcd's options for use on your own machines."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ ETCD_FILE: Final = "etcd.env"
 
 
 def config_coverage(spec: ClusterSpec) -> Coverage:
-    """Return what ``config_files`` holds: etcd's options, but not the choice of a program."""
+    """Return which settings ``config_files`` exports: etcd's options, but not the choice of binary."""
     program = chosen_etcd(ETCD.of(spec))
     return Coverage(
         ("etcd",), {} if program == "any" else {f"etcd.{PROGRAM}": "this setting applies only to labs"}
@@ -20,7 +20,7 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
 
 
 def config_files(spec: ClusterSpec) -> dict[str, str]:
-    """Return the options that the user has set as an environment file; nothing if there are none."""
+    """Return an environment file with the options that the user has set, or no file if there are none."""
     options = etcd_options(ETCD.of(spec))
     variables = "".join(f"ETCD_{name.upper().replace('-', '_')}={value}\n" for name, value in options.items())
     return (

@@ -1,4 +1,4 @@
-"""etcd as the exporter sees it, over its JSON gateway."""
+"""The exporter's probe for etcd, which uses the JSON gateway."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _NOBODY: Final = MemberSample(is_up=False)
 
 
 async def look(members: Sequence[ExporterTarget]) -> StoreSample:
-    """Return what every member says, and whether a read that needs a majority is answered; all asked at once."""
+    """Return the status of every member, and whether a quorum read succeeds. The requests run concurrently."""
     answers, read = await asyncio.gather(
         asyncio.gather(*(_status(member) for member in members)),
         get_prefix(members, "outlast/quorum", LOOK_TIMEOUT_S),
@@ -28,8 +28,10 @@ async def look(members: Sequence[ExporterTarget]) -> StoreSample:
 async def get_prefix(
     members: Sequence[ExporterTarget], prefix: str, timeout_s: float
 ) -> Mapping[str, str] | None:
-    """Return all keys below prefix (without it) and their values, read linearizably from whichever member answers
-    first; None when none does."""
+    """Read all keys under ``prefix`` linearizably, or return None if no member responds.
+
+    The keys of the result have the prefix removed.
+    """
     start = prefix.encode()
     wanted = {
         "key": base64.b64encode(start).decode(),
@@ -49,7 +51,8 @@ async def get_prefix(
             for pair in body.get("kvs", [])
         }
 
-    # One after another would add up the time-outs of those that hang; all at once asks more than is needed.
+    # Try the first member alone, which is usually enough. Then try the others concurrently, so that the
+    # timeouts of hung members do not add up.
     if members:
         try:
             return await ask(members[0])

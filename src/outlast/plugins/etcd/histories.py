@@ -1,4 +1,4 @@
-"""Declares the formats in which others record histories of etcd."""
+"""Declares the formats in which other tools record etcd histories."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def _begins_operations(text: str) -> bool:
         return False
     try:
         first, _ = json.JSONDecoder().raw_decode(begin)
-    except ValueError:  # longer than the beginning that was read, or cut short
+    except ValueError:  # the object extends beyond the sampled text, or the file is truncated
         first = {}
     return "Input" in first or ('"Input"' in begin and '"ClientId"' in begin)
 

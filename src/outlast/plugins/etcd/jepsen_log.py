@@ -1,9 +1,14 @@
 """Reads the console log of Jepsen's etcd test, which Porcupine's tests use.
 
-As Porcupine reads it: a cas that *fails* was served and its comparison missed (it says
-something about the register), a read of nil saw a register never written, and a timed-out op stays open. We
-write the missed cas as an acknowledged cas of one value, ``[expected]``, and the read of nil as ``[null]``,
-since a plain nil is Knossos' read of something unknown. Source: anishathalye/porcupine, porcupine_test.go.
+The log is interpreted as Porcupine interprets it:
+
+- A failed cas was executed and its comparison did not match, which is information about the register. It
+  becomes an acknowledged cas with the single value ``[expected]``.
+- A read of nil saw a register that was never written. It becomes ``[null]``, because in Knossos a plain nil
+  is a read of an unknown value.
+- An operation that timed out has an unknown outcome.
+
+Source: porcupine_test.go in anishathalye/porcupine.
 """
 
 from __future__ import annotations
@@ -23,10 +28,12 @@ _ETCD_OP: Final = re.compile(
 
 
 def read_porcupine_etcd(text: str, file: str | None = None) -> Ops:
-    """Return the ops of one cas-register from a console log of Jepsen's etcd test.
+    """Return the operations on one cas-register from a console log of Jepsen's etcd test. O(length).
 
-    Lines of other loggers and processes that are no number (the nemesis) are skipped. Raises HistoryError,
-    naming the line, for an op that cannot be read: a file cut short ends so. O(length).
+    Lines from other loggers, and from non-numeric processes such as the nemesis, are skipped.
+
+    Raises:
+        HistoryError: An operation is malformed, or the file is truncated. The error names the line.
     """
     pairer = EventPairer(file)
     for number, line in numbered_lines(text):
@@ -50,7 +57,7 @@ def read_porcupine_etcd(text: str, file: str | None = None) -> Ops:
             value = [int(op["a"]), int(op["b"])] if op["a"] else int(op["value"]) if op["value"] else None
             pairer.invoke(process, f, None, value, line=number)
         elif op["timeout"] or kind == "info":
-            # A read that fails with a time-out says nothing; it may as well have happened.
+            # A timeout leaves the outcome unknown, even if the log marks the operation as failed.
             pairer.complete(process, Outcome.INFO, None, f=f, error="timed out", line=number)
         elif f == "cas":
             _complete_cas(pairer, process, kind, [int(op["a"]), int(op["b"])] if op["a"] else None, number)
@@ -65,5 +72,5 @@ def _complete_cas(pairer: EventPairer, process: int, kind: str, value: list[int]
         raise HistoryError(
             "a cas operation requires a value of the form [expected new]", file=pairer.file, line=line
         )
-    # [expected, new] of a hit, [expected] of a miss.
+    # The value is [expected, new] if the comparison matched, and [expected] if it did not.
     pairer.complete(process, Outcome.OK, value if kind == "ok" else value[:1], f="cas", line=line)

@@ -1,7 +1,10 @@
-"""What one copy of etcd does: requests on the whole store, each with the revision at which it was answered.
+"""A sequential model of etcd for linearizability checking.
 
-A request's value is [what was asked, what was answered], as the reader of etcd's robustness tests writes it; an answer
-of None says nothing. Source: etcd's tests/robustness/model/deterministic.go.
+The state is the entire store, and every response includes the revision at which it was served. An operation's
+value is ``[request, response]``, as ``robustness.py`` produces it. A response of None is unknown, and matches
+any result.
+
+Source: etcd's tests/robustness/model/deterministic.go.
 """
 
 from __future__ import annotations
@@ -15,12 +18,17 @@ from outlast.checkers.models import ModelDefinition
 from outlast.history.values import freeze
 
 _Key = tuple[str, int, int, int]
-"""What a key holds: value, revision of its last change, version (1 since it was made), lease (0: none)."""
+"""A key's value, modification revision, version (1 after creation) and lease id (0 for none)."""
 
 
 @dataclass(frozen=True, slots=True)
 class EtcdStore:
-    """A state. keys: frozen pairs of a key and what it holds. leases: those that live."""
+    """A state of the store.
+
+    Attributes:
+        keys: Pairs of a key and its entry.
+        leases: The ids of the active leases.
+    """
 
     revision: int = 1
     keys: frozenset[tuple[str, _Key]] = frozenset()
@@ -43,7 +51,7 @@ def _range(state: EtcdStore, keys: dict[str, _Key], asked: Any) -> tuple[EtcdSto
 
 
 def _found(keys: dict[str, _Key], start: str, end: str, limit: int) -> Any:
-    """Return what a range gives: the keys with values and revisions, and how many there are beyond the limit too."""
+    """Return a range's keys, with values and revisions, and the total number of matches regardless of the limit."""
     if end:
         names = [key for key in sorted(keys) if key >= start and (end == "\0" or key < end)]
     else:

@@ -1,4 +1,4 @@
-"""Where Prometheus and the exporter find the members of etcd."""
+"""Adds etcd's members to the targets of Prometheus and the exporter."""
 
 from __future__ import annotations
 

@@ -1,10 +1,14 @@
-"""What etcd's robustness tests keep: ``operations.json`` of each client, one Porcupine operation an object.
+"""Reads the reports of etcd's robustness tests.
+
+Each client has a file ``operations.json``, in which each object is one Porcupine operation:
 
     {"ClientId": 1, "Input": {"Type": "txn", …}, "Call": ns, "Output": {…, "Revision": 7}, "Return": ns}
 
-An output with an error says nothing of what happened, and a range at a revision of its own or answered with a
-client's error nothing that the order of operations could contradict; neither do compaction and defragmentation.
-Sources: etcd's tests/robustness, report/client.go, model/types.go and model/deterministic.go.
+An operation whose output is an error has an unknown outcome. Operations that cannot contradict any order are
+skipped: ranges at an explicit revision or without a result, requests that got a client error, compactions and
+defragmentations.
+
+Source: report/client.go, model/types.go and model/deterministic.go in etcd's tests/robustness.
 """
 
 from __future__ import annotations
@@ -24,14 +28,18 @@ _IGNORED: Final = frozenset({"compact", "defragment"})
 _KV_ONLY: Final = "the kv model supports only get, put and delete on single keys"
 
 _Call = tuple[Any, str, str | None, Any, Any, int, int, Outcome, str, int]
-"""Client, function, key, what was asked, what it gave, call and return in ns, outcome, file and line."""
+"""The client, function, key, request, response, call time and return time in ns, outcome, file and line."""
 
 
 def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
-    """Return the operations of a file, or of all clients of a folder.
+    """Return the operations of one file, or of all clients in a directory. O(n log n).
 
-    model: ``kv`` for gets and puts by key, where there is nothing else; otherwise requests as the model ``etcd`` takes
-    them, on one object. Raises HistoryError, naming the line, for an operation that makes no sense. O(n log n).
+    Args:
+        model: With ``kv``, the result consists of gets and puts by key, and any other request is an error.
+            Otherwise it consists of requests on a single object, for the ``etcd`` model.
+
+    Raises:
+        HistoryError: An operation is invalid. The error names the line.
     """
     with unreadable(str(path)):
         files = sorted(path.glob(f"**/{FILE}")) if path.is_dir() else [path]
@@ -42,7 +50,7 @@ def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
 
 
 def _ops(read: list[_Call | None]) -> Ops:
-    """Return the ops of calls; None stands for one that is not judged."""
+    """Convert calls to operations. A None stands for a call that is skipped."""
     calls = [call for call in read if call is not None]
     events = [(call[5], 0, number) for number, call in enumerate(calls)]
     events += [(call[6], 1, number) for number, call in enumerate(calls) if call[6] != NEVER]
@@ -57,7 +65,8 @@ def _ops(read: list[_Call | None]) -> Ops:
         if is_end:
             pairer.complete(processes[number], outcome, gave, f=f, time_ns=at, line=line)
             continue
-        # A client goes on under another number after an error; older versions do not.
+        # Newer versions give a client a new id after an error. Older ones reuse the id while its operation is
+        # still open, so the next operation needs a process of its own.
         processes[number] = client if not pairer.is_open(client) else f"{client}, operation {number}"
         pairer.invoke(processes[number], f, key, asked, time_ns=at, line=line)
     return pairer.ops()
@@ -95,7 +104,11 @@ def _call(value: dict[str, Any], file: str, line: int, *, as_kv: bool) -> _Call 
 
 
 def _etcd(kind: str, request: dict[str, Any], response: dict[str, Any] | None) -> tuple[None, str, Any, Any]:
-    """Return an operation as the model ``etcd`` takes it: [what was asked, what was answered], None where nothing."""
+    """Convert an operation for the ``etcd`` model.
+
+    Return the key (always None), the function, the invocation's value ``[request, None]``, and the
+    completion's value ``[request, response]``, which is None if the outcome is unknown.
+    """
     if kind == "txn":
         txn = request["Txn"]
         asked: list[Any] = [
@@ -127,7 +140,7 @@ def _etcd(kind: str, request: dict[str, Any], response: dict[str, Any] | None) -
 
 
 def _kv(kind: str, request: dict[str, Any], response: dict[str, Any] | None) -> tuple[str, str, Any, Any]:
-    """Return a get or put of a single key, an absent one being "" as in Porcupine's key-value store."""
+    """Convert an operation to a get or put of one key. A missing key has the value "", as in Porcupine's model."""
     if kind == "range":
         start, end, _ = _range(request["Range"])
         if end:
@@ -163,7 +176,10 @@ def _condition(condition: dict[str, Any]) -> list[Any]:
 
 
 def _operation(operation: dict[str, Any]) -> list[Any]:
-    """Return [name, key, …]; older versions have the fields beside the type, newer ones in an object of their own."""
+    """Return a transaction's operation as ``[name, key, …]``.
+
+    Older versions put its fields next to ``Type``, and newer ones put them in a nested object.
+    """
     name = operation["Type"].removesuffix("-operation")
     fields = operation.get(name.capitalize()) or operation
     if name == "range":
@@ -190,7 +206,7 @@ def _result(name: str, result: dict[str, Any]) -> Any:
 
 
 def _value(value: Any) -> str:
-    """Return a value; long ones are kept by their hash alone."""
+    """Return a value as text. The report stores only the hash of a long value."""
     if isinstance(value, str):
         return value
     return f"hash {value['Hash']}" if value.get("Hash") else str(value.get("Value") or "")

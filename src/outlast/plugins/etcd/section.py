@@ -1,6 +1,6 @@
-"""The section ``etcd`` of a cluster: which etcd runs, and with which options.
+"""The ``etcd`` section of a cluster file, which selects the etcd binary and its options.
 
-Source: etcd documentation, "Configuration options"; ``etcd --help`` of 3.4 and 3.5.
+Source: etcd documentation, "Configuration options", and ``etcd --help`` of 3.4 and 3.5.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from outlast.config.sections import ClusterSection
 EtcdChoice = Literal["any", "embedded", "machine"]
 EtcdSection = EtcdChoice | Mapping[str, str | int | bool]
 PROGRAM: Final = "program"
-"""The key that chooses the etcd when the section is a mapping."""
+"""The key that selects the etcd binary when the section is a mapping."""
 
 HEARTBEAT: Final = "heartbeat-interval"
 ELECTION: Final = "election-timeout"
@@ -60,7 +60,7 @@ OPTIONS: Final[Mapping[str, tuple[str, tuple[str, str]]]] = {
     "metrics": ("basic", ("basic|extensive", "basic or extensive")),
     "log-level": ("info", ("debug|info|warn|error", "debug, info, warn or error")),
 }
-"""What a cluster may set: the default of etcd 3.5, and a value's pattern with its description."""
+"""The options that a cluster file may set. Each has its etcd 3.5 default, and a pattern with a description."""
 
 _RESERVED: Final[Mapping[str, str]] = {
     r"name|.*-urls|initial-cluster.*|discovery.*|force-new-cluster|proxy.*": "Outlast sets the names and URLs",
@@ -74,18 +74,21 @@ _WORDS: Final = {"on": "true", "yes": "true", "off": "false", "no": "false"}
 
 
 def chosen_etcd(section: EtcdSection) -> str:
-    """Return which etcd a section chooses: any, embedded or machine."""
+    """Return which etcd binary the section selects: ``any``, ``embedded`` or ``machine``."""
     return section if isinstance(section, str) else str(section.get(PROGRAM, "any"))
 
 
 def etcd_options(section: EtcdSection) -> dict[str, str]:
-    """Return the options that a section states, as etcd's command line takes them."""
+    """Return the options that the section sets, formatted for etcd's command line."""
     given = {} if isinstance(section, str) else section
     return {name: _text(value) for name, value in given.items() if name != PROGRAM}
 
 
 def stated_timing_ms(section: EtcdSection) -> tuple[int, int] | None:
-    """Return the heartbeat interval and the election timeout if either is stated; the other is etcd's default."""
+    """Return the heartbeat interval and the election timeout, or None if the section sets neither.
+
+    If it sets only one, the other has etcd's default.
+    """
     options = etcd_options(section)
     if HEARTBEAT not in options and ELECTION not in options:
         return None

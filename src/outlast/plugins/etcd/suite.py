@@ -1,4 +1,4 @@
-"""Suite ``consensus``: what a store that others rely on must do, asked of each of its members.
+"""Suite ``consensus``: checks the basic guarantees of a consensus store on each of its members.
 
 The checks run on any system whose members store keys.
 """

@@ -1,4 +1,4 @@
-"""Brings an etcd cluster up: one member a host."""
+"""Deploys an etcd cluster, with one member on each host."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ class EtcdSystem(MemberSystem[EtcdCluster]):
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why ``spec`` is invalid on any machine, or None if it is valid."""
         return super().illegal(spec) or member.refused_options(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can."""
+        """Return why this machine cannot run ``spec``, or None if it can."""
         try:
             member.etcd_of(spec)
         except UnavailableError as error:

@@ -1,4 +1,4 @@
-"""What drills are expected to find on etcd. docs/concepts/track-record.md explains each weakness."""
+"""The known weaknesses that drills find in etcd. docs/concepts/track-record.md explains each one."""
 
 from __future__ import annotations
 
