@@ -1,4 +1,4 @@
-"""Clients and workloads of the Kafka protocol."""
+"""Clients and workloads for the Kafka protocol."""
 
 from outlast.registry import MachineProgram, Plugin
 

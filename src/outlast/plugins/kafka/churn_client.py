@@ -1,4 +1,4 @@
-"""The client of ``log-churn``: a producer, a transactional id and a group that each live for one op."""
+"""The client of ``log-churn``. Each operation uses a new producer, transactional id and consumer group."""
 
 from __future__ import annotations
 
@@ -18,24 +18,24 @@ from outlast.workloads.protocol_client import Reply
 
 _ABORTS_EVERY: Final = 4
 _ABANDONS_EVERY: Final = 25
-"""A transaction that is neither committed nor aborted: the broker has to time it out."""
+"""One in this many transactions is neither committed nor aborted, so that the broker must time it out."""
 _LEAVES_EVERY: Final = 2
-"""The other members vanish, and their sessions have to time out."""
+"""One in this many members leaves its group cleanly. The others disconnect, so their sessions must time out."""
 
 
 class KafkaChurner(KafkaTransactor):
-    """Is somebody new in each op. An op is acknowledged when all its requests were."""
+    """Acts as a new client in each operation. An operation is acknowledged only if all its requests succeed."""
 
     def __init__(self, config: WorkerConfig, number: int) -> None:
         super().__init__(config, number)
         self._count = 0
 
     async def connect(self) -> None:
-        """Make the topic, if nobody has."""
+        """Create the topic if it does not exist."""
         await find_leader(self._config, 0)
 
     async def call(self, call: Invocation) -> Reply:
-        """Produce, transact and consume under new names, and drop all connections."""
+        """Produce, run a transaction and consume under new names, then close all connections."""
         name = f"{self._topic}-{call.value:x}"
         self._count += 1
         member = KafkaMember(self._config, name)
@@ -56,7 +56,7 @@ class KafkaChurner(KafkaTransactor):
         return Reply(Outcome.OK if reply.outcome is Outcome.OK else Outcome.INFO, error=reply.error)
 
     async def _produce(self, number: int) -> int:
-        """Send one message as a new idempotent producer; return its offset."""
+        """Send one message as a new idempotent producer, and return its offset."""
         config = self._config
         given = await self._ask(0, txn_wire.INIT_PRODUCER_ID, txn_wire.init_body("", 0), txn_wire.read_init)
         value = str(number).encode().ljust(config.params.get("kib", 0) << 10)

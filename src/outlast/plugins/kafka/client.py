@@ -1,7 +1,7 @@
-"""A Kafka producer that tries each message once, with acks=all, and a consumer of all that a topic holds.
+"""A Kafka producer that sends each message once with acks=all, and a consumer that reads an entire topic.
 
-It finds the leader as any client does, by asking the bootstrap addresses: all of them at once, since some may be
-behind a partition that swallows packets.
+The client finds a partition's leader through the bootstrap addresses. It queries them concurrently, because
+some may be behind a network partition that drops packets.
 """
 
 from __future__ import annotations
@@ -28,14 +28,17 @@ READ_PATIENCE: Final = 40
 REPLICAS_MAX: Final = 3
 
 _NOT_DONE: Final = frozenset({3, 10, 17, 19, 29, 87, 89})
-"""Errors that a broker gives before it appends. NOT_LEADER_OR_FOLLOWER is none of them: Kafka gives it as well for a
-message that it had appended when it lost its leadership (kafka.server.DelayedProduce)."""
+"""Errors that a broker returns before it appends, so the write has definitely failed.
+
+NOT_LEADER_OR_FOLLOWER is not one of them. Kafka also returns it for a message that the broker appended before
+it lost leadership (kafka.server.DelayedProduce).
+"""
 
 Address = tuple[str, int]
 
 
 class Broker:
-    """A connection to one broker. name: ``host:port``."""
+    """A connection to one broker. Its ``name`` is ``host:port``."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, address: Address) -> None:
         self._reader = reader
@@ -46,7 +49,7 @@ class Broker:
 
     @classmethod
     async def open(cls, config: WorkerConfig, address: Address) -> Broker:
-        """Connect, with the TLS and SASL of config.client_config. Raises OSError."""
+        """Connect with the TLS and SASL settings in ``config.client_config``. Raises OSError on failure."""
         security = kafka_security(config.client_config)
         broker = cls(*await asyncio.open_connection(*address, ssl=security.tls), address)
         try:
@@ -57,7 +60,7 @@ class Broker:
         return broker
 
     async def ask(self, kind: tuple[int, int], body: bytes) -> bytes:
-        """Send a request and return its answer's body. Raises OSError."""
+        """Send a request and return the body of the response. Raises OSError on failure."""
         self._sent += 1
         self._writer.write(wire.request(kind, self._sent, body))
         await self._writer.drain()
@@ -73,12 +76,12 @@ class Broker:
         return data[4:]
 
     def close(self) -> None:
-        """Drop the connection."""
+        """Close the connection."""
         self._writer.close()
 
 
 class KafkaLog:
-    """Appends messages to the partitions of a topic, each at its leader."""
+    """Appends messages to a topic, through the leader of each partition."""
 
     def __init__(self, config: WorkerConfig, number: int) -> None:
         self._config = config
@@ -89,7 +92,7 @@ class KafkaLog:
         self._leaders: dict[int, Broker] = {}
 
     async def connect(self) -> None:
-        """Connect to the leader of the partition that it last wrote to, or to the one address of a pinned client."""
+        """Connect to the leader of the most recently used partition. A pinned client connects to its only address."""
         await self._leader_of(self._partition)
 
     async def _leader_of(self, partition: int) -> Broker:
@@ -105,7 +108,7 @@ class KafkaLog:
         return self._leaders[partition]
 
     async def call(self, call: Invocation) -> Reply:
-        """Produce one message, once."""
+        """Produce one message, without retries."""
         partition = self._partition = self._partition if call.key is None else call.key
         try:
             broker = await self._leader_of(partition)
@@ -126,16 +129,19 @@ class KafkaLog:
         return Reply(outcome, None, node, 0, wire.error_name(error), keep=error == 89)
 
     def close(self) -> None:
-        """Drop the connections."""
+        """Close all connections."""
         for broker in self._leaders.values():
             broker.close()
         self._leaders = {}
 
 
 async def find_leader(config: WorkerConfig, partition: int, partitions: int = 1) -> Address:
-    """Return the address of a partition's leader, from the first broker that names one; the topic is made if need be.
+    """Return the address of a partition's leader, from the first broker that reports one.
 
-    Raises ConnectionError with what each address said.
+    If the topic does not exist, it is created with ``partitions`` partitions.
+
+    Raises:
+        ConnectionError: No broker reports a leader. The message includes each broker's error.
     """
     tasks = [
         asyncio.create_task(_ask_leader(config, address, partition, partitions))
@@ -174,7 +180,7 @@ async def _ask_leader(config: WorkerConfig, address: Address, partition: int, pa
 
 
 async def _create(config: WorkerConfig, metadata: wire.Metadata, partitions: int) -> None:
-    """Have the controller make a topic; raises ConnectionError when it says no."""
+    """Ask the controller to create the topic. Raises ConnectionError if it refuses."""
     if metadata.controller not in metadata.brokers:
         raise ConnectionError("no controller is available")
     topic = config.target
@@ -191,14 +197,14 @@ async def _create(config: WorkerConfig, metadata: wire.Metadata, partitions: int
 
 
 async def read_kafka_log(config: WorkerConfig) -> Contents:
-    """Return everything that the topic holds, read from each partition's leader. Raises OSError."""
+    """Read the entire topic from the leader of each partition. Raises OSError on failure."""
     partitions = max(1, config.params.get("partitions", 1))
     by_partition = {number: await consume(config, number) for number in range(partitions)}
     return contents_of(by_partition, config.workload)
 
 
 async def consume(config: WorkerConfig, partition: int, *, read_committed: bool = False) -> tuple[I64, I64]:
-    """Return a partition's values and offsets, up to where its leader said that it ends. Raises OSError."""
+    """Return a partition's values and offsets, up to the end offset that its leader reports. Raises OSError."""
     topic = config.target
     broker = await Broker.open(config, await find_leader(config, partition))
     values: list[int] = []
@@ -241,7 +247,7 @@ async def consume(config: WorkerConfig, partition: int, *, read_committed: bool 
 
 
 def _number(value: bytes) -> int:
-    """Return a message's number; one that nobody sent has none, and −1 stands for it."""
+    """Return a message's number, or -1 if it is not a number and so cannot have come from the workload."""
     try:
         return int(value)
     except ValueError:

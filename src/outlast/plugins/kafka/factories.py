@@ -1,4 +1,4 @@
-"""The clients and final reads that this plugin offers for the protocol ``kafka``."""
+"""The client factories and final reads for the ``kafka`` protocol."""
 
 from __future__ import annotations
 

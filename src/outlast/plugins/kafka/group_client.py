@@ -1,6 +1,7 @@
-"""A member of a Kafka consumer group that does one thing at a time, so that the history says what came of each.
+"""A member of a Kafka consumer group. It sends one request at a time, so that each outcome can be recorded.
 
-It keeps its id when its connection breaks, as clients do, and joins again whenever its coordinator says so.
+Like other Kafka clients, it keeps its member id across reconnections, and rejoins the group whenever the
+coordinator requires it.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ _BYTES: Final = 32 << 10
 _WAIT_MS: Final = 10
 _DENIED: Final = frozenset({30, 53})
 _NOTHING_KEPT: Final = frozenset({16, 22, 25, 27, 82})
-"""Errors of a commit that certainly was not kept: of another coordinator, generation or member."""
+"""Errors that mean that an offset commit definitely failed: a stale coordinator, generation or member id."""
 
 
 def group_client(config: WorkerConfig, number: int) -> ProtocolClient:
-    """Return a member for the first clients of a load, a producer for the others."""
+    """Return a group member for the workload's first clients, and a producer for the others."""
     if number < members_of(config.params, config.clients):
         return KafkaMember(config)
     return KafkaLog(config, number)
@@ -36,7 +37,9 @@ def group_client(config: WorkerConfig, number: int) -> ProtocolClient:
 async def find_coordinator(config: WorkerConfig, name: str, *, transactional: bool = False) -> Broker:
     """Connect to the coordinator of a group or a transactional id.
 
-    Raises PermissionError when it may not be used, ConnectionError with what each address said when none is named.
+    Raises:
+        PermissionError: The user is not authorized for the group or the id.
+        ConnectionError: No broker reports a coordinator. The message includes each broker's error.
     """
     addresses, troubles = addresses_of(config.dsn), []
     for address in addresses:
@@ -61,7 +64,7 @@ async def find_coordinator(config: WorkerConfig, name: str, *, transactional: bo
 
 
 class KafkaMember:
-    """Takes messages as one member of a group; by default of the load's, which is named as its topic."""
+    """Consumes messages as one member of a group. By default, the group has the name of the workload's topic."""
 
     def __init__(self, config: WorkerConfig, group: str = "") -> None:
         self._config = config
@@ -72,9 +75,9 @@ class KafkaMember:
         self._leaders: dict[int, Broker] = {}
 
     async def connect(self) -> None:
-        """Find the group's coordinator, join, and learn where the group is in one's own partitions."""
+        """Find the coordinator, join the group, and fetch the committed offsets of the assigned partitions."""
         topic = self._config.target
-        await find_leader(self._config, 0, self._partitions)  # which makes the topic
+        await find_leader(self._config, 0, self._partitions)  # creates the topic if necessary
         self._coordinator = await find_coordinator(self._config, self._own.group)
         members = await self._join()
         given = {member: range(place, self._partitions, len(members)) for place, member in enumerate(members)}
@@ -89,7 +92,7 @@ class KafkaMember:
             self._places = {partition: max(0, offset) for partition, offset in offsets.items()}
 
     async def _join(self) -> tuple[str, ...]:
-        """Join and return everyone's ids, when it is for this member to assign partitions."""
+        """Join the group. Return all member ids if this member leads the group and must assign partitions."""
         for _ in range(2):
             body = group_wire.join_body(self._own.group, self._own.member, self._config.target, SESSION_MS)
             joined = group_wire.read_joined(await self._ask(group_wire.JOIN_GROUP, body))
@@ -105,14 +108,17 @@ class KafkaMember:
         return await self._coordinator.ask(kind, body)
 
     def _heed(self, error: int) -> None:
-        """Raise ConnectionError for an error, after which one joins again; under a new id if this one is unknown."""
+        """Raise ConnectionError for any error code, which makes the client reconnect and rejoin.
+
+        If the coordinator no longer accepts the member id, it is cleared so that the client gets a new one.
+        """
         if error in (25, 82):
             self._own = self._own._replace(member="")
         if error:
             raise ConnectionError(f"the group coordinator returned {wire.error_name(error)}")
 
     def seek(self, partition: int, offset: int) -> None:
-        """Go on at an offset of one of its partitions."""
+        """Set the offset from which a partition is read next."""
         self._places[partition] = offset
 
     async def leave(self) -> None:
@@ -121,7 +127,7 @@ class KafkaMember:
         self._heed(group_wire.read_alive(answer))
 
     async def call(self, call: Invocation) -> Reply:
-        """Read the next messages of the partition that has waited longest, and commit."""
+        """Read the next messages of the least recently read partition, and commit the offset."""
         config = self._config
         try:
             async with asyncio.timeout(config.query_timeout_s / 2):
@@ -154,7 +160,7 @@ class KafkaMember:
         return Reply(Outcome.OK, taken)
 
     async def _read(self, partition: int, start: int) -> tuple[list[int], int]:
-        """Return the numbers of the next messages and the offset behind them. Raises OSError or ValueError."""
+        """Return the next messages' numbers and the offset that follows them. Raises OSError or ValueError."""
         topic = self._config.target
         broker = self._leaders.get(partition)
         if broker is None:
@@ -168,7 +174,7 @@ class KafkaMember:
         return values, max(start, wire.batches_end(batches, start))
 
     def close(self) -> None:
-        """Drop the connections. The group waits for this member until its session ends, or until it is back."""
+        """Close all connections. The group waits for this member until it rejoins or its session times out."""
         for broker in (self._coordinator, *self._leaders.values()):
             if broker is not None:
                 broker.close()

@@ -1,7 +1,10 @@
-"""A consumer group: each message to exactly one member, offsets that never go back, nothing passed over.
+"""Checks that a consumer group reads each message exactly once, never rewinds and skips nothing.
 
-An acknowledged ``take`` says which messages a member read and committed. Source: what Kafka promises to consumer groups
-(kafka.apache.org/documentation, "Consumer Position"), for reads that count once their offset is committed.
+An acknowledged ``take`` records the messages that a member read and committed. A read counts only once its
+offset is committed. The checker indexes the takes by message and by generation, and sweeps each partition's
+takes in time order and in offset order. The cost is O(n log n).
+
+Source: Kafka's guarantees for consumer groups (kafka.apache.org/documentation, "Consumer Position").
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ _TAKE: Final = "take"
 
 @dataclass(frozen=True, slots=True)
 class _Take:
-    """One take of messages [start, after) of a partition."""
+    """One ``take`` operation, which read the offsets [start, after) of a partition."""
 
     op: int
     process: int
@@ -40,18 +43,24 @@ class _Take:
 
 @dataclass(frozen=True, slots=True)
 class GroupReads:
-    """Judges the takes of one group.
+    """Checks the takes of one consumer group.
 
-    Anomalies: ``twice``, messages that two takes read; ``back``, a take that began before the end of one that had been
-    acknowledged before it was invoked; ``skipped``, messages before a committed offset that nobody read;
-    ``two-owners``, a partition read by two members of one generation.
+    The anomalies are:
+
+    - ``twice``: Two takes read the same message.
+    - ``back``: A take started below an offset whose commit was acknowledged before the take was invoked.
+    - ``skipped``: No take read some messages below a committed offset.
+    - ``two-owners``: Two members read the same partition in one generation.
     """
 
     name: ClassVar[str] = "group_reads"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of anomalies as value. O(n log n). INVALID when nothing was taken; what an unanswered
-        commit may have passed over is not judged."""
+        """Return a finding whose value is the number of anomalies. O(n log n).
+
+        The verdict is ``invalid`` if the group read nothing. Messages that are covered by a commit with an
+        unknown outcome do not count as skipped.
+        """
         ops = history.ops
         if (nothing := nothing_to_judge(self.name, ops)) is not None:
             return nothing
@@ -71,7 +80,7 @@ class GroupReads:
 
 
 def _take(ops: Ops, index: int) -> _Take | None:
-    """Return an op's take, None when it read nothing or never said what."""
+    """Return an operation's take, or None if it read nothing or its result was not recorded."""
     value = value_of(ops, index)
     if not isinstance(value, list):
         return None
@@ -112,7 +121,7 @@ def _back(ops: Ops, partition: int, takes: list[_Take]) -> Iterator[tuple[str, s
     ended = sorted(takes, key=lambda take: int(ops.complete_pos[take.op]))
     furthest: _Take | None = None
     place = 0
-    for take in takes:  # by invocation
+    for take in takes:  # in invocation order
         while ops.complete_pos[ended[place].op] < ops.invoke_pos[take.op]:
             if furthest is None or ended[place].after > furthest.after:
                 furthest = ended[place]

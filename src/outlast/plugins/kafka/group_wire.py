@@ -1,6 +1,8 @@
-"""Kafka's requests of consumer groups, each in one version that brokers have spoken since 2.3 and still do (KIP-896).
+"""Encodes and decodes Kafka's consumer group requests. Like ``wire.py``, this module does no I/O.
 
-Pure: bytes in, values out, as in ``kafka_wire.py``. https://kafka.apache.org/protocol.html
+Each request uses one version, which all brokers since 2.3 support (KIP-896).
+
+Source: https://kafka.apache.org/protocol.html
 """
 
 from __future__ import annotations
@@ -26,19 +28,24 @@ _PROTOCOL: Final = "range"
 
 
 class Membership(NamedTuple):
-    """Who one is in which generation of a group."""
+    """A member's identity in one generation of a group."""
 
     group: str
     generation: int
     member: str
 
     def encoded(self) -> bytes:
-        """Return it as requests have it, for a member without a static name."""
+        """Encode the membership as a request prefix, with a null group instance id."""
         return text(self.group) + struct.pack(">i", self.generation) + text(self.member) + _NULL
 
 
 class Joined(NamedTuple):
-    """The answer to a JoinGroup. members: all ids, for the one that assigns partitions; nothing for the others."""
+    """A JoinGroup response.
+
+    Attributes:
+        members: All member ids if this member leads the group and assigns the partitions. Otherwise it is
+            empty.
+    """
 
     error: int
     generation: int
@@ -51,12 +58,12 @@ def _blob(data: bytes) -> bytes:
 
 
 def coordinator_body(name: str, *, transactional: bool) -> bytes:
-    """Ask who coordinates a group, or a transactional id."""
+    """Encode a FindCoordinator request for a group or a transactional id."""
     return text(name) + bytes([transactional])
 
 
 def read_coordinator(data: bytes) -> tuple[int, tuple[str, int]]:
-    """Return (error, address) of the answer to coordinator_body."""
+    """Decode a FindCoordinator response as (error, address)."""
     reader = Reader(data)
     reader.i32()
     error = reader.i16()
@@ -66,7 +73,7 @@ def read_coordinator(data: bytes) -> tuple[int, tuple[str, int]]:
 
 
 def join_body(group: str, member: str, topic: str, session_ms: int) -> bytes:
-    """Ask to be a member that reads one topic; member is "" at first."""
+    """Encode a JoinGroup request that subscribes to one topic. ``member`` is "" on the first attempt."""
     subscription = struct.pack(">hi", 0, 1) + text(topic) + _NO_DATA
     return (
         text(group)
@@ -81,7 +88,7 @@ def join_body(group: str, member: str, topic: str, session_ms: int) -> bytes:
 
 
 def read_joined(data: bytes) -> Joined:
-    """Read the answer to join_body."""
+    """Decode a JoinGroup response."""
     reader = Reader(data)
     reader.i32()
     error, generation = reader.i16(), reader.i32()
@@ -97,7 +104,7 @@ def read_joined(data: bytes) -> Joined:
 
 
 def sync_body(own: Membership, topic: str, assigned: Mapping[str, Sequence[int]]) -> bytes:
-    """Ask for one's partitions; the member that assigns says everyone's."""
+    """Encode a SyncGroup request. Only the group's leader passes assignments in ``assigned``."""
     parts = [own.encoded(), struct.pack(">i", len(assigned))]
     for member, partitions in assigned.items():
         listed = struct.pack(f">i{len(partitions)}i", len(partitions), *partitions)
@@ -106,7 +113,7 @@ def sync_body(own: Membership, topic: str, assigned: Mapping[str, Sequence[int]]
 
 
 def read_synced(data: bytes) -> tuple[int, list[int]]:
-    """Return (error, partitions) of the answer to sync_body."""
+    """Decode a SyncGroup response as (error, assigned partitions)."""
     reader = Reader(data)
     reader.i32()
     error, assignment = reader.i16(), reader.blob()
@@ -121,25 +128,25 @@ def read_synced(data: bytes) -> tuple[int, list[int]]:
 
 
 def leave_body(own: Membership) -> bytes:
-    """Ask to be a member no longer."""
+    """Encode a LeaveGroup request."""
     return text(own.group) + text(own.member)
 
 
 def read_alive(data: bytes) -> int:
-    """Return the error of the answer to leave_body, or to a heartbeat, whose body is the membership."""
+    """Return the error code of a LeaveGroup or Heartbeat response. A Heartbeat request is just the membership."""
     reader = Reader(data)
     reader.i32()
     return reader.i16()
 
 
 def commit_body(own: Membership, topic: str, partition: int, offset: int) -> bytes:
-    """Ask that the group goes on at an offset of a partition."""
+    """Encode an OffsetCommit request for one partition."""
     entry = struct.pack(">iiqi", 1, partition, offset, -1) + _NULL
     return own.encoded() + struct.pack(">i", 1) + text(topic) + entry
 
 
 def read_committed(data: bytes) -> int:
-    """Return the error of the answer to commit_body."""
+    """Return the error code of an OffsetCommit response."""
     reader = Reader(data)
     reader.i32()
     reader.count()
@@ -150,13 +157,13 @@ def read_committed(data: bytes) -> int:
 
 
 def offsets_body(group: str, topic: str, partitions: Sequence[int]) -> bytes:
-    """Ask where a group goes on."""
+    """Encode an OffsetFetch request."""
     listed = struct.pack(f">i{len(partitions)}i", len(partitions), *partitions)
     return text(group) + struct.pack(">i", 1) + text(topic) + listed
 
 
 def read_offsets(data: bytes) -> tuple[int, dict[int, int]]:
-    """Return (error, offset by partition) of the answer to offsets_body; −1 where nothing was committed."""
+    """Decode an OffsetFetch response as (error, offset by partition). The offset is -1 if none was committed."""
     reader = Reader(data)
     reader.i32()
     offsets: dict[int, int] = {}

@@ -1,8 +1,9 @@
 """Workload ``log-churn``: short-lived Kafka clients, each with a new producer, transactional ID and consumer group.
 
-On new connections it writes as a new idempotent producer, writes in a transaction of a new id, and reads as the one
-member of a new group. Its topic has a retention, so nothing is read back at the end: this load is for what a broker
-keeps of clients that are gone, and ``log`` is for what it loses.
+Each operation opens new connections. It writes as a new idempotent producer, writes in a transaction with a
+new id, and reads as the only member of a new group. The topic has a retention limit, so nothing is read back
+at the end. This workload tests what state a broker accumulates for departed clients. Use ``log`` to test for
+data loss.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from outlast.workloads.routed import RoutedWorkload
 
 @dataclass(frozen=True, slots=True)
 class LogChurnWorkload(RoutedWorkload):
-    """Clients that come and go. Their topic has one partition."""
+    """Short-lived clients on a topic with one partition."""
 
     name: ClassVar[str] = "log-churn"
     _example_cluster = "raftlog"
@@ -32,7 +33,7 @@ class LogChurnWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("command_outage",)
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield unique numbers, after which producers and groups are named."""
+        """Yield unique numbers, from which the client derives its transactional ids and group names."""
         n = 0
         while True:
             yield Invocation(unique_number(process, n), [])

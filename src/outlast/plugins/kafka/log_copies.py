@@ -1,10 +1,10 @@
-"""How the workload ``log-transactions`` writes the copy of a message, for its clients and its checker alike."""
+"""Encodes the copies of messages in the ``log-transactions`` workload. Its client and its checker share this."""
 
 from __future__ import annotations
 
 
 def copy_of(number: int, partition: int, partitions: int) -> int:
-    """Return the copy of the message with this number in one of so many partitions."""
+    """Return the value of a message's copy, which encodes the message's number and its partition."""
     return number * partitions + partition
 
 

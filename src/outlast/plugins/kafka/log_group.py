@@ -1,9 +1,10 @@
 """Workload ``log-group``: producers append to a log while a consumer group reads it.
 
-A member's op is a ``take``: it reads the next messages of one of its partitions and commits the offset behind them.
-These count as read once the commit is acknowledged: each message is read by exactly one member, however often
-the partitions change hands. The op's value then says which messages: partition, first offset, the one after the last,
-their numbers, and the member's generation.
+A member's operation is a ``take``, which reads the next messages of one of its partitions and commits the
+offset after them. The messages count as read once the commit is acknowledged. Each message must be read by
+exactly one member, however often the group rebalances.
+
+The value of a completed take is ``[partition, first offset, next offset, message numbers, generation]``.
 """
 
 from __future__ import annotations
@@ -21,13 +22,13 @@ TAKE: Final = "take"
 
 
 def members_of(params: Mapping[str, int], clients: int) -> int:
-    """Return how many of so many clients are members; at least one appends."""
+    """Return how many of the clients are group members. At least one client remains a producer."""
     return min(params.get("members", 0), clients - 1)
 
 
 @dataclass(frozen=True, slots=True)
 class LogGroupWorkload(RoutedWorkload):
-    """Appends unique numbers and takes them."""
+    """Appends unique numbers and consumes them in a group."""
 
     name: ClassVar[str] = "log-group"
     _example_cluster = "raftlog"
@@ -41,7 +42,7 @@ class LogGroupWorkload(RoutedWorkload):
     read_function: ClassVar[str] = TAKE
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield takes for a member, appends to a partition of rng's choice for others."""
+        """Yield takes for a group member, and appends to random partitions for a producer."""
         takes = process - options.first_process < members_of(options.params, options.clients)
         partitions = max(1, options.params.get("partitions", 1))
         n = 0

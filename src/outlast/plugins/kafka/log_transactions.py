@@ -1,11 +1,13 @@
 """Workload ``log-transactions``: Kafka transactions that consume, transform and produce messages.
 
-It sends its number to a few partitions. It polls one of the partitions that its client owns, from the group's offset,
-writes a copy of each message to one further partition, and commits the offset behind them. Most transactions commit,
-some abort, and some are abandoned for a new session of the client to abort, as after a crash.
+Each transaction sends its number to a few partitions. It then polls one of its client's partitions from the
+group's offset, writes a copy of each message to an extra partition, and commits the new offset. Most
+transactions commit, and some abort. Some are abandoned as after a crash, and the client's next session aborts
+them.
 
-An op's payload has ``number``, ``partitions`` and ``end``; once it is answered also ``offsets``, those that were
-acknowledged, and ``poll``: partition, first offset, the one after the last, and each message's offset and number.
+An operation's payload has ``number``, ``partitions`` and ``end``. On completion, it also has ``offsets``,
+which lists the acknowledged offsets, and ``poll``, which is ``[partition, first offset, next offset,
+messages]``. Each polled message is a pair of its offset and its number.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ _SENDS_MAX: Final = 3
 
 
 def partitions_of(params: Mapping[str, int]) -> int:
-    """Return how many partitions are sent to; it is also the number of the one that takes the copies."""
+    """Return the number of partitions that receive messages. It is also the index of the partition for copies."""
     return max(1, params.get("partitions", 1))
 
 
@@ -44,7 +46,7 @@ class LogTransactionsWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_transactions", "outage")
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield transactions whose partitions and end are of rng's choice."""
+        """Yield transactions with random partitions and a random ending: commit, abort or abandon."""
         count = partitions_of(options.params)
         n = 0
         while True:

@@ -1,6 +1,7 @@
-"""TLS and SASL for a load on a Kafka cluster, from a file of librdkafka's properties, as ``kcat -F`` takes it.
+"""TLS and SASL settings for Kafka clients, read from a librdkafka properties file as ``kcat -F`` accepts it.
 
-Only the file's path is passed to workers and stored with a run. No message here quotes a line: it may be a password.
+Only the file's path is passed to workers and stored with a run. Error messages never quote a line of the
+file, because it may contain a password.
 """
 
 from __future__ import annotations
@@ -30,7 +31,12 @@ Ask = Callable[[tuple[int, int], bytes], Awaitable[bytes]]
 
 @dataclass(frozen=True, slots=True)
 class KafkaSecurity:
-    """How to connect. tls: None for plaintext. mechanism: of SASL, "" for none."""
+    """The security settings of a connection.
+
+    Attributes:
+        tls: The TLS context, or None for plaintext.
+        mechanism: The SASL mechanism, or "" for no authentication.
+    """
 
     tls: ssl.SSLContext | None = None
     mechanism: str = ""
@@ -38,10 +44,10 @@ class KafkaSecurity:
     password: str = field(default="", repr=False)
 
     async def log_in(self, ask: Ask) -> None:
-        """Log in on a new connection, if there is a mechanism. Raises OSError."""
+        """Authenticate a new connection if a SASL mechanism is set. Raises OSError on failure."""
         if not self.mechanism:
             return
-        from scramp import ScramClient, ScramException  # here: no other worker should wait for the import
+        from scramp import ScramClient, ScramException  # lazy: only workers that use SASL need it
 
         try:
             answer = wire.Reader(await ask(SASL_HANDSHAKE, wire.text(self.mechanism)))
@@ -69,7 +75,10 @@ async def _exchange(ask: Ask, message: str) -> str:
 
 @cache
 def kafka_security(file: str) -> KafkaSecurity:
-    """Return what a file of properties asks for; plaintext for "". Read once a process. Raises ConfigError."""
+    """Return the settings in a properties file, or plaintext if ``file`` is "". Raises ConfigError if it is invalid.
+
+    Each process reads the file only once.
+    """
     if not file:
         return KafkaSecurity()
     given = _properties(file)

@@ -1,8 +1,10 @@
-"""Kafka's transactions: all or nothing, in order, invisible unless committed, and each message transformed once.
+"""Checks that Kafka transactions are atomic, ordered, invisible unless committed, and processed exactly once.
 
-The final read, with read_committed, says what each partition holds; every send and poll is compared with it. Its last
-partition holds the copies. Source: the anomalies of jepsen.tests.kafka, which ``kafka.py`` finds in Jepsen's own
-histories, where there is no final read; torn transactions: jepsen.io/analyses/bufstream-0.1.0.
+A final read with read_committed gives the contents of each partition, and every send and poll is compared
+with it. The last partition holds the copies. The cost is O(n log n) in the number of messages.
+
+Source: the anomalies are those of jepsen.tests.kafka. (``kafka.py`` finds them in Jepsen's own histories,
+which have no final read.) Torn transactions are described in jepsen.io/analyses/bufstream-0.1.0.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ _WORKLOAD: Final = "log-transactions"
 _SHOWN_EACH: Final = 4
 
 _Messages = list[tuple[int, int]]
-"""Offsets with their numbers."""
+"""Pairs of an offset and a message number."""
 _Anomalies = Iterator[tuple[str, str, tuple[int, ...]]]
 
 
@@ -43,7 +45,11 @@ class _Poll(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class _LogTransaction:
-    """offsets: those that were acknowledged, in the order of partitions."""
+    """One transaction from the history.
+
+    Attributes:
+        offsets: The offsets of the acknowledged sends, in the same order as ``partitions``.
+    """
 
     op: int
     outcome: Outcome
@@ -55,22 +61,30 @@ class _LogTransaction:
 
 @dataclass(frozen=True, slots=True)
 class LogTransactions:
-    """Judges the workload ``log-transactions``. Its anomalies:
+    """Checks the ``log-transactions`` workload.
 
-    ``lost``: committed, and in none of its partitions. ``torn``: in some of its partitions only. ``duplicate``: twice
-    in one. ``aborted-read``: read, though its transaction did not commit. ``phantom``: read, and never sent there.
-    ``moved``: at another offset than was acknowledged or polled. ``reordered``: before one that had been committed when
-    it began. ``nonmonotonic-send``: before an earlier one of its own producer. ``nonmonotonic-poll``: a poll went back,
-    within itself or behind a committed offset. ``poll-skip``: a poll passed over a committed message.
-    ``copied-twice``, ``not-copied``: a message that was consumed was not transformed exactly once.
+    The anomalies are:
+
+    - ``lost``: A committed message is in none of its partitions.
+    - ``torn``: A message is in only some of its partitions.
+    - ``duplicate``: A message appears twice in one partition.
+    - ``aborted-read``: A message was read although its transaction did not commit.
+    - ``phantom``: A message was read from a partition to which it was never sent.
+    - ``moved``: A message is not at the offset at which it was acknowledged or polled.
+    - ``reordered``: A message precedes one that was committed before its transaction began.
+    - ``nonmonotonic-send``: A message precedes an earlier one from the same producer.
+    - ``nonmonotonic-poll``: A poll returned offsets out of order, or started below a committed offset.
+    - ``poll-skip``: A poll skipped a committed message.
+    - ``copied-twice``, ``not-copied``: A consumed message was not processed exactly once.
     """
 
     name: ClassVar[str] = "log_transactions"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of anomalies as value. O(n log n) in messages.
+        """Return a finding whose value is the number of anomalies. O(n log n) in the number of messages.
 
-        INVALID when nothing was committed, or nothing is wrong and nothing was copied; UNKNOWN without a final read.
+        The verdict is ``invalid`` if nothing was committed, or if there are no anomalies but nothing was
+        copied. It is ``unknown`` if there is no final read.
         """
         ops = history.ops
         each = [_transaction(ops, index) for index in np.flatnonzero(ops.f_is(_WORKLOAD)).tolist()]
@@ -113,7 +127,7 @@ def _transaction(ops: Ops, index: int) -> _LogTransaction:
 
 
 def _sends(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
-    """Yield where the partitions do not hold what the transactions' outcomes say."""
+    """Yield the anomalies in which the partitions' contents contradict the transactions' outcomes."""
     places: dict[int, dict[int, int]] = defaultdict(dict)
     for partition, log in enumerate(logs):
         for offset, number in log:
@@ -160,7 +174,7 @@ def _sends(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
 
 
 def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
-    """Yield where a partition's order is not that of a producer, or of real time."""
+    """Yield the anomalies in which a partition's order contradicts a producer's order or real time."""
     for partition, log in enumerate(logs):
         sent = [senders[number] for number in dict.fromkeys(number for _, number in log) if number in senders]
         last: dict[int, _LogTransaction] = {}
@@ -185,10 +199,10 @@ def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages])
 
 
 def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
-    """Yield where a poll differs from its partition, or goes back. A partition has one consumer."""
+    """Yield the anomalies in which a poll differs from its partition or rewinds. Each partition has one consumer."""
     present = [{number for _, number in log} for log in logs]
     reached: dict[int, tuple[int, int]] = {}
-    for one in senders.values():  # by invocation
+    for one in senders.values():  # in invocation order
         if one.poll is None:
             continue
         partition, start, after, polled = one.poll
@@ -203,7 +217,7 @@ def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
                 yield "phantom", f"{said}, but was never sent", (one.op,)
             elif number in present[partition]:
                 yield "moved", f"{said}, but is now at a different offset", (sender.op, one.op)
-            elif sender.outcome is not Outcome.OK:  # else it is lost
+            elif sender.outcome is not Outcome.OK:  # otherwise _sends reports it as lost or torn
                 yield "aborted-read", f"{said}, but its transaction did not commit", (sender.op, one.op)
         if skipped := set(due).difference(polled):
             offset, number = min(skipped)
@@ -229,7 +243,7 @@ def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
 
 
 def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: _Messages) -> _Anomalies:
-    """Yield the messages up to the last that was consumed which do not have exactly one copy."""
+    """Yield the consumed messages that do not have exactly one copy, and the copies that have no original."""
     counts = Counter(original_of(copy, len(logs)) for _, copy in copies)
     consumed = [0] * len(logs)
     for one in senders.values():
@@ -261,5 +275,5 @@ def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: 
         if one.poll
         for _, number in one.poll.messages
     }
-    for number, partition in sorted(counts.keys() - originals - polled):  # _polls has judged the polled ones
+    for number, partition in sorted(counts.keys() - originals - polled):  # _polls has checked the polled ones
         yield "phantom", f"message {number} was processed, but does not exist in partition {partition}", ()

@@ -1,8 +1,8 @@
-"""A transactional Kafka producer with a read_committed consumer, and the final read of what they leave.
+"""A transactional Kafka producer with a read_committed consumer, and the final read for its workload.
 
-Like Kafka's own clients it sends a request again, to whoever serves it now, so a transaction goes on across a change of
-leader. After any that it does not see through it starts a new session, which aborts what is open: a transaction whose
-commit was never sent has certainly failed.
+Like Kafka's own clients, it retries a request on the current leader or coordinator, so a transaction can
+survive a change of leader. After a transaction that it cannot complete, it starts a new session, which aborts
+the open transaction. Therefore a transaction whose commit was never sent has definitely failed.
 """
 
 from __future__ import annotations
@@ -34,19 +34,22 @@ TRANSACTION_TIMEOUT_MS: Final = 30_000
 _FETCH_BYTES: Final = 8 << 10
 _PAUSE_S: Final = 0.02
 _BUSY: Final = frozenset({14, 51, 88, 89})
-"""Errors after which the same broker is asked again."""
+"""Errors after which the request is retried on the same broker."""
 _MOVED: Final = frozenset({3, 5, 6, 7, 15, 16, 19, 20})
-"""Errors after which it is looked up again who serves the request."""
+"""Errors after which the client looks up the leader or coordinator again before it retries."""
 TRANSACTIONS, _GROUP = "transactions", "group"
 
 _T = TypeVar("_T")
 
 
 class KafkaTransactor:
-    """Runs transactions under an id of its own. It owns the partitions whose number is its own, modulo the clients."""
+    """Runs transactions under its own transactional id.
+
+    Client number i consumes each partition p for which ``p % clients == i``.
+    """
 
     def __init__(self, config: WorkerConfig, number: int) -> None:
-        addresses_of(config.dsn)  # a mistake in it is reported now
+        addresses_of(config.dsn)  # report an invalid DSN early
         self._config, self._topic = config, config.target
         self._copies = partitions_of(config.params)
         self._owned = itertools.cycle(range(number, self._copies, config.clients))
@@ -56,8 +59,8 @@ class KafkaTransactor:
         self._trouble = ""
 
     async def connect(self) -> None:
-        """Start a session, which fences the one before and has what that left open aborted."""
-        await find_leader(self._config, self._copies, self._copies + 1)  # which makes the topic
+        """Start a session, which fences the previous one and aborts its open transaction."""
+        await find_leader(self._config, self._copies, self._copies + 1)  # creates the topic if necessary
         await self._start_session()
 
     async def _start_session(self) -> None:
@@ -94,7 +97,7 @@ class KafkaTransactor:
         return Reply(Outcome.OK, json.dumps(told), self._config.nodes.get(host, coordinator.name))
 
     async def _send(self, partition: int, numbers: list[int]) -> int:
-        """Send messages in one batch; return the offset of the first."""
+        """Send messages in one batch, and return the offset of the first."""
         session, config = self._session, self._config
         body = txn_wire.add_partition_body(session, self._topic, partition)
         await self._ask(TRANSACTIONS, txn_wire.ADD_PARTITIONS, body, txn_wire.read_error)
@@ -108,7 +111,7 @@ class KafkaTransactor:
         return await self._ask(partition, wire.PRODUCE, body, wire.read_produced)
 
     async def _copy(self, partition: int, told: dict[str, Any]) -> None:
-        """Poll from the group's offset, send a copy of each message, and commit the offset behind them."""
+        """Poll from the group's offset, send a copy of each message, and add the new offset to the transaction."""
         session, topic = self._session, self._topic
         body = txn_wire.stable_offset_body(topic, topic, partition)
         start = await self._ask(_GROUP, txn_wire.STABLE_OFFSET_FETCH, body, txn_wire.read_stable_offset)
@@ -128,9 +131,14 @@ class KafkaTransactor:
     async def _ask(
         self, whom: int | str, kind: tuple[int, int], body: bytes, read: Callable[[bytes], tuple[int, _T]]
     ) -> _T:
-        """Send a request to a partition's leader or a coordinator until it succeeds; the caller bounds the time.
+        """Retry a request until it succeeds. The caller must enforce a timeout.
 
-        Raises ConnectionError for an error that will not pass.
+        Args:
+            whom: A partition number for that partition's leader, or ``TRANSACTIONS`` or ``_GROUP`` for a
+                coordinator.
+
+        Raises:
+            ConnectionError: The broker returned an error that is not retriable.
         """
         while True:
             try:
@@ -164,7 +172,7 @@ class KafkaTransactor:
         return broker
 
     async def _leader(self, partition: int) -> Broker:
-        """Return a connection to a partition's leader; one that is open already, if possible: a login takes long."""
+        """Return a connection to a partition's leader. An open one is reused, because authentication is slow."""
         known = {broker.address: broker for broker in self._brokers.values()}
         address = None
         if known:
@@ -175,16 +183,16 @@ class KafkaTransactor:
         return known.get(address) or await Broker.open(self._config, address)
 
     def close(self) -> None:
-        """Drop the connections."""
+        """Close all connections."""
         for broker in self._brokers.values():
             broker.close()
         self._brokers = {}
 
 
 async def read_transactions(config: WorkerConfig) -> Contents:
-    """End what the clients have left open, and return the committed messages. Raises OSError.
+    """Abort the clients' open transactions, and return the committed messages. Raises OSError on failure.
 
-    Under the workload's name: the numbers of the transactions that have any.
+    The entry under the workload's name holds the numbers of the transactions that have a message in the log.
     """
     for number in range(config.clients):
         successor = KafkaTransactor(config, number)

@@ -1,7 +1,9 @@
-"""Kafka's requests of transactions, each in one version that brokers have spoken since 2.5 and still do (KIP-896).
+"""Encodes and decodes Kafka's transaction requests. Like ``wire.py``, this module does no I/O.
 
-Pure: bytes in, values out, as in ``kafka_wire.py``. Each reader returns the error and a value.
-https://kafka.apache.org/protocol.html
+Each request uses one version, which all brokers since 2.5 support (KIP-896). Each ``read_*`` function returns
+an error code and a value.
+
+Source: https://kafka.apache.org/protocol.html
 """
 
 from __future__ import annotations
@@ -27,52 +29,53 @@ class ProducerSession(NamedTuple):
     epoch: int
 
     def encoded(self) -> bytes:
-        """Return it as most requests begin."""
+        """Encode the session as the prefix that most of these requests start with."""
         return text(self.name) + struct.pack(">qh", self.producer, self.epoch)
 
 
 def init_body(name: str, timeout_ms: int) -> bytes:
-    """Ask to take a transactional id over; without a name, for the id of an idempotent producer."""
+    """Encode an InitProducerId request for a transactional id, or for an idempotent producer if ``name`` is ""."""
     return (text(name) if name else struct.pack(">h", -1)) + struct.pack(">i", timeout_ms)
 
 
 def read_init(data: bytes) -> tuple[int, tuple[int, int]]:
-    """Return (error, (producer id, epoch)) of the answer to init_body."""
+    """Decode an InitProducerId response as (error, (producer id, epoch))."""
     reader = Reader(data)
     reader.i32()
     return reader.i16(), (reader.i64(), reader.i16())
 
 
 def add_partition_body(session: ProducerSession, topic: str, partition: int) -> bytes:
-    """Ask that the transaction includes a partition."""
+    """Encode an AddPartitionsToTxn request for one partition."""
     return session.encoded() + struct.pack(">i", 1) + text(topic) + struct.pack(">ii", 1, partition)
 
 
 def add_group_body(session: ProducerSession, group: str) -> bytes:
-    """Ask that the transaction includes a group."""
+    """Encode an AddOffsetsToTxn request."""
     return session.encoded() + text(group)
 
 
 def offset_body(session: ProducerSession, group: str, topic: str, partition: int, offset: int) -> bytes:
-    """Ask that the group goes on at an offset once the transaction commits."""
+    """Encode a TxnOffsetCommit request. The offset takes effect when the transaction commits."""
     head = text(session.name) + text(group) + struct.pack(">qhi", session.producer, session.epoch, 1)
     return head + text(topic) + struct.pack(">iiqih", 1, partition, offset, -1, -1)
 
 
 def end_body(session: ProducerSession, *, commit: bool) -> bytes:
-    """Ask that the transaction is committed or aborted."""
+    """Encode an EndTxn request, which commits or aborts the transaction."""
     return session.encoded() + bytes([commit])
 
 
 def read_error(data: bytes) -> tuple[int, None]:
-    """Return the error of the answer to any of the last four requests, in each of which it comes last."""
+    """Decode the response to any of the four requests above as (error, None). The error code is the last field."""
     return Reader(data[-2:]).i16(), None
 
 
 def stable_offset_body(group: str, topic: str, partition: int) -> bytes:
-    """Ask where a group goes on, unless an open transaction may yet change that (KIP-447).
+    """Encode an OffsetFetch request that fails while an open transaction may still change the offset (KIP-447).
 
-    This version has tagged fields, so the body begins with the header's, and lengths are varints of one more.
+    This version has tagged fields. The body therefore starts with the header's tagged fields, and each length
+    is encoded as a varint of the length plus one.
     """
     return (
         b"\0" + _compact(group) + b"\2" + _compact(topic) + b"\2" + struct.pack(">i", partition) + b"\0\1\0"
@@ -80,7 +83,7 @@ def stable_offset_body(group: str, topic: str, partition: int) -> bytes:
 
 
 def read_stable_offset(data: bytes) -> tuple[int, int]:
-    """Return (error, offset) of the answer to stable_offset_body; 0 where nothing was committed."""
+    """Decode the response to ``stable_offset_body`` as (error, offset). The offset is 0 if none was committed."""
     reader = Reader(data)
     reader.i8()
     reader.i32()
@@ -97,7 +100,7 @@ def read_stable_offset(data: bytes) -> tuple[int, int]:
 
 
 def _compact(name: str) -> bytes:
-    """Encode a string of less than 16 KiB."""
+    """Encode a compact string, which must be shorter than 16 KiB."""
     data = name.encode()
     high, low = divmod(len(data) + 1, 0x80)
     return bytes([low | 0x80, high] if high else [low]) + data

@@ -1,7 +1,9 @@
-"""The Kafka protocol, as far as a load needs it: five requests, each in one version that brokers have spoken since 0.11
-and still do (KIP-896). https://kafka.apache.org/protocol.html
+"""Encodes and decodes the five Kafka requests that the basic workload needs. This module does no I/O.
 
-Pure: bytes in, values out. A record batch is read and written here too (magic 2, uncompressed).
+Each request uses one version, which all brokers since 0.11 support (KIP-896). The module also reads and
+writes uncompressed record batches of format version 2.
+
+Source: https://kafka.apache.org/protocol.html
 """
 
 from __future__ import annotations
@@ -75,7 +77,13 @@ def error_name(code: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Metadata:
-    """Who serves a topic. brokers: (host, port) by id. leaders: by partition, −1 for none. error: the topic's."""
+    """The brokers and partition leaders of a topic.
+
+    Attributes:
+        brokers: Each broker's host and port, by id.
+        leaders: The id of each partition's leader, or -1 if it has none.
+        error: The topic's error code.
+    """
 
     brokers: dict[int, tuple[str, int]]
     controller: int
@@ -84,14 +92,18 @@ class Metadata:
 
 
 class FetchedBatches(NamedTuple):
-    """What a fetch has brought. aborted: the first offset and the producer of each aborted transaction in it."""
+    """The record batches of a Fetch response.
+
+    Attributes:
+        aborted: The first offset and the producer id of each aborted transaction in the batches.
+    """
 
     batches: bytes
     aborted: Sequence[tuple[int, int]]
 
 
 class Reader:
-    """Reads big-endian values off a response, in order. Raises ValueError when it ends too early."""
+    """Reads big-endian values from a response, in order. Raises ValueError if the response is truncated."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -106,40 +118,36 @@ class Reader:
         return int(value)
 
     def i8(self) -> int:
-        """One byte."""
         return self._take(">b")
 
     def i16(self) -> int:
-        """Two bytes."""
         return self._take(">h")
 
     def i32(self) -> int:
-        """Four bytes."""
         return self._take(">i")
 
     def i64(self) -> int:
-        """Eight bytes."""
         return self._take(">q")
 
     def text(self) -> str:
-        """A string; a null one is empty."""
+        """Read a string. Null becomes ""."""
         return self._bytes(self.i16()).decode(errors="replace")
 
     def unsigned(self) -> int:
-        """A varint without a sign."""
+        """Read an unsigned varint."""
         byte = self._take(">B")
         return byte if byte < 0x80 else byte & 0x7F | self.unsigned() << 7
 
     def compact_text(self) -> str:
-        """A string of a version with tagged fields; a null one is empty."""
+        """Read a compact string, as used by versions with tagged fields. Null becomes ""."""
         return self._bytes(self.unsigned() - 1).decode(errors="replace")
 
     def blob(self) -> bytes:
-        """Bytes; null ones are empty."""
+        """Read a byte array. Null becomes b""."""
         return self._bytes(self.i32())
 
     def count(self) -> int:
-        """The length of an array; a null one is empty."""
+        """Read the length of an array. A null array has length 0."""
         return max(0, self.i32())
 
     def _bytes(self, length: int) -> bytes:
@@ -158,18 +166,18 @@ def text(value: str) -> bytes:
 
 
 def request(kind: tuple[int, int], correlation: int, body: bytes) -> bytes:
-    """Return a request with its length in front."""
+    """Return a complete request: the length prefix, the header and the body."""
     head = struct.pack(">hhi", *kind, correlation) + text(CLIENT_ID)
     return struct.pack(">i", len(head) + len(body)) + head + body
 
 
 def metadata_body(topic: str) -> bytes:
-    """Ask who leads a topic's partitions. Asking must not make the topic: it would have the broker's partitions."""
+    """Encode a Metadata request. Auto-creation is off, because it would use the broker's default partition count."""
     return struct.pack(">i", 1) + text(topic) + b"\0"
 
 
 def read_metadata(data: bytes) -> Metadata:
-    """Read the answer to metadata_body."""
+    """Decode a Metadata response."""
     reader = Reader(data)
     reader.i32()
     brokers = {}
@@ -198,9 +206,13 @@ def read_metadata(data: bytes) -> Metadata:
 def create_topic_body(
     topic: str, partitions: int, replicas: int, timeout_ms: int, retention_mib: int = 0
 ) -> bytes:
-    """Ask for a topic whose acknowledged messages are on a majority of its replicas. retention_mib: 0 for no limit."""
+    """Encode a CreateTopics request, with ``min.insync.replicas`` set to a majority of the replicas.
+
+    Args:
+        retention_mib: The retention limit, or 0 for none.
+    """
     settings = {"min.insync.replicas": replicas // 2 + 1}
-    if retention_mib:  # whole files are deleted, so they are as small as they may be
+    if retention_mib:  # retention deletes entire segments, so use the smallest segment size
         settings |= {"retention.bytes": retention_mib << 20, "segment.bytes": 1 << 20}
     configs = struct.pack(">i", len(settings))
     configs += b"".join(text(name) + text(str(value)) for name, value in settings.items())
@@ -209,7 +221,7 @@ def create_topic_body(
 
 
 def read_created(data: bytes) -> tuple[int, str]:
-    """Return (error, its message) of the answer to create_topic_body."""
+    """Decode a CreateTopics response as (error, error message)."""
     reader = Reader(data)
     reader.i32()
     if not reader.count():
@@ -221,7 +233,7 @@ def read_created(data: bytes) -> tuple[int, str]:
 def produce_body(
     topic: str, partition: int, batch: bytes, timeout_ms: int, transactional_id: str = ""
 ) -> bytes:
-    """Ask for one batch to be appended and stored by all in-sync replicas."""
+    """Encode a Produce request for one batch, with acks=all."""
     return (
         (text(transactional_id) if transactional_id else struct.pack(">h", -1))
         + struct.pack(">hii", -1, timeout_ms, 1)
@@ -232,7 +244,7 @@ def produce_body(
 
 
 def read_produced(data: bytes) -> tuple[int, int]:
-    """Return (error, base offset) of the answer to produce_body."""
+    """Decode a Produce response as (error, base offset)."""
     reader = Reader(data)
     reader.count()
     reader.text()
@@ -242,12 +254,12 @@ def read_produced(data: bytes) -> tuple[int, int]:
 
 
 def list_offsets_body(topic: str, partition: int, at: int) -> bytes:
-    """Ask for the offset EARLIEST or LATEST."""
+    """Encode a ListOffsets request. ``at`` is ``EARLIEST`` or ``LATEST``."""
     return struct.pack(">ii", -1, 1) + text(topic) + struct.pack(">iiq", 1, partition, at)
 
 
 def read_offset(data: bytes) -> tuple[int, int]:
-    """Return (error, offset) of the answer to list_offsets_body."""
+    """Decode a ListOffsets response as (error, offset)."""
     reader = Reader(data)
     reader.count()
     reader.text()
@@ -261,7 +273,7 @@ def read_offset(data: bytes) -> tuple[int, int]:
 def fetch_body(
     topic: str, partition: int, offset: int, bytes_max: int, wait_ms: int, *, read_committed: bool = False
 ) -> bytes:
-    """Ask for what stands at an offset and after it."""
+    """Encode a Fetch request for one partition, starting at ``offset``."""
     return (
         struct.pack(">iiiibi", -1, wait_ms, 1, bytes_max, read_committed, 1)
         + text(topic)
@@ -270,7 +282,7 @@ def fetch_body(
 
 
 def read_fetched(data: bytes) -> tuple[int, FetchedBatches]:
-    """Return (error, what came) of the answer to fetch_body."""
+    """Decode a Fetch response as (error, batches)."""
     reader = Reader(data)
     reader.i32()
     if not reader.count():
@@ -293,7 +305,11 @@ def record_batch(value: bytes, at_ms: int) -> bytes:
 def batch_of(
     values: Sequence[bytes], at_ms: int, producer: tuple[int, int, int] | None, *, transactional: bool = True
 ) -> bytes:
-    """Return a batch of records without keys. producer: its id, epoch and sequence number, if it has them."""
+    """Return a batch of records without keys.
+
+    Args:
+        producer: The producer id, epoch and first sequence number, or None for a non-idempotent producer.
+    """
     flags, count = _TRANSACTIONAL if producer and transactional else 0, len(values)
     tail = struct.pack(">hiqqqhii", flags, count - 1, at_ms, at_ms, *(producer or (-1, -1, -1)), count)
     for delta, value in enumerate(values):
@@ -304,10 +320,14 @@ def batch_of(
 
 
 def records(batches: bytes, aborted: Sequence[tuple[int, int]] = ()) -> Iterator[tuple[int, bytes]]:
-    """Yield (offset, value) of every record of whole batches; a batch cut off at the end is passed over.
+    """Yield the offset and value of each record. A truncated batch at the end is ignored.
 
-    aborted: see FetchedBatches; those transactions' records are left out, each up to its producer's next marker.
-    Raises ValueError for a compressed batch and for one that is not of magic 2.
+    Args:
+        aborted: The aborted transactions, as in ``FetchedBatches``. The records of each are skipped, up to
+            its producer's next control marker.
+
+    Raises:
+        ValueError: A batch is compressed, or its magic byte is not 2.
     """
     at, ahead, aborting = 0, sorted(aborted, reverse=True), set[int]()
     while at + _BATCH.size <= len(batches):
@@ -333,7 +353,10 @@ def records(batches: bytes, aborted: Sequence[tuple[int, int]] = ()) -> Iterator
 
 
 def batches_end(batches: bytes, offset: int) -> int:
-    """Return the offset after the last whole batch, offset when there is none: gaps and markers are passed so."""
+    """Return the offset after the last complete batch, or ``offset`` if there is none.
+
+    A consumer that continues from there also gets past gaps and control markers.
+    """
     at = 0
     while at + _BATCH.size <= len(batches):
         base, length, _, _, _, _, last_delta, *_ = _BATCH.unpack_from(batches, at)
@@ -357,7 +380,7 @@ def _records_of(data: bytes, at: int, base: int, count: int) -> Iterator[tuple[i
 
 
 def _varint(value: int) -> bytes:
-    """Encode zig-zag, seven bits a byte."""
+    """Encode a zigzag varint."""
     left = value << 1 if value >= 0 else (~value << 1) | 1
     out = bytearray()
     while left > 0x7F:
@@ -368,7 +391,7 @@ def _varint(value: int) -> bytes:
 
 
 def _read_varint(data: bytes, at: int) -> tuple[int, int]:
-    """Return a zig-zag number and where the next begins."""
+    """Decode a zigzag varint, and return it with the position that follows it."""
     shift = value = 0
     while True:
         byte = data[at]
@@ -392,7 +415,10 @@ _CRC_TABLE: Final = _crc_table()
 
 
 def crc32c(data: bytes) -> int:
-    """Return CRC-32C (Castagnoli), as record batches carry it. About 60 ns a byte: messages of a load are short."""
+    """Return the CRC-32C (Castagnoli) checksum for a record batch.
+
+    It takes about 60 ns per byte, which is acceptable because the workloads' messages are short.
+    """
     crc = 0xFFFFFFFF
     for byte in data:
         crc = crc >> 8 ^ _CRC_TABLE[(crc ^ byte) & 0xFF]
