@@ -1,6 +1,7 @@
-"""PostgreSQL behind Pgpool-II, which balances reads, checks health and runs failovers.
+"""PostgreSQL behind Pgpool-II, which balances reads, runs health checks and triggers failovers.
 
-client ─▶ pgpool ─▶ servers            pgpool's failover command ─▶ an agent on each node ─▶ PostgreSQL
+Clients connect to Pgpool-II, which forwards their queries to the servers. Its failover command acts on
+PostgreSQL through an agent on each node. In this package, a "balancer" is one Pgpool-II instance.
 """
 
 from outlast.registry import MachineProgram, Plugin

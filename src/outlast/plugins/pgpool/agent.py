@@ -1,7 +1,8 @@
-"""The program on each node that does there what Pgpool-II's commands decide on the balancer's host.
+"""The agent on each database node, which carries out the requests of Pgpool-II's commands.
 
-Pgpool-II brings no such program: its manual's examples log in over SSH. This one takes orders (orders.py):
-state, fence, promote, follow, … All that it does unasked is to stop a primary whose lease runs out (lease.py).
+Pgpool-II has no such program: the examples in its manual use SSH. This agent accepts requests such as
+``state``, ``fence``, ``promote`` and ``follow`` (see ``orders.py``). On its own, it only stops a primary
+whose lease expires, and restarts it if the lease is renewed (see ``lease.py``).
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ _STATE: Final = f"{IS_STANDBY}, {HELD_LSN}, {HELD_TIMELINE}"
 
 
 class Agent:
-    """The agent of the node whose host has folder. Its file is read anew for every order."""
+    """The agent of the node whose host directory is ``folder``. It rereads ``agent.json`` for every request."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -46,7 +47,7 @@ class Agent:
         self._resuming: asyncio.Task[None] | None = None
 
     async def serve(self) -> None:
-        """Answer for ever, and keep the lease where the cluster has one."""
+        """Serve requests forever, and maintain the primary's lease if the cluster uses one."""
         work = [orders.serve(self._folder, self._obey)]
         if lease_s := orders.read_config(self._folder)["lease_s"]:
             work.append(lease.keep(lease_s, self._needs_lease, self._renew, self._lose_lease))
@@ -71,7 +72,7 @@ class Agent:
     async def _renew(self) -> bool:
         renewed = await lease.is_renewed(self._folder)
         if renewed and self._lost_lease and (self._resuming is None or self._resuming.done()):
-            self._resuming = asyncio.create_task(self._resume())  # renewals go on while it recovers
+            self._resuming = asyncio.create_task(self._resume())  # keep renewing while the server recovers
         return renewed
 
     async def _lose_lease(self) -> None:
@@ -83,11 +84,11 @@ class Agent:
             self._record("stopped the primary because its lease expired")
 
     def _record(self, detail: str) -> None:
-        with contextlib.suppress(OSError):  # a full disk must not end the agent
+        with contextlib.suppress(OSError):  # a full disk must not crash the agent
             operator_log.record(self._folder, "lease", self._config().name, detail)
 
     async def _resume(self) -> None:
-        """Start a server that was stopped for want of its lease: nobody has replaced it."""
+        """Restart a server that was stopped when its lease expired. The renewal shows that it is still the primary."""
         async with self._lock:
             server, lost, self._lost_lease = self._config().server, self._lost_lease, False
             if lost and not await server.pids():
@@ -133,7 +134,7 @@ class Agent:
 
 
 async def state(server: PostgresServer) -> Mapping[str, object]:
-    """Return what the server says of itself; {"running": false} when it does not answer."""
+    """Return the server's recovery state and WAL position, or ``{"running": False}`` if it does not respond."""
     try:
         said = await server.ask("127.0.0.1", _STATE, ASK_TIMEOUT_S)
     except (ClusterError, TimeoutError):
@@ -143,7 +144,11 @@ async def state(server: PostgresServer) -> Mapping[str, object]:
 
 
 async def fence(server: PostgresServer) -> bool:
-    """End the server, in order when it obeys, so that its standbys get all of it. Returns whether it still answered."""
+    """Stop the server, and return whether it was still responding.
+
+    A responsive server is shut down cleanly, so that its standbys receive all WAL. Any remaining processes
+    are killed.
+    """
     if was_running := bool((await state(server))["running"]):
         try:
             await server.stop(STOP_TIMEOUT_S)
@@ -155,14 +160,17 @@ async def fence(server: PostgresServer) -> bool:
 
 
 async def kill(server: PostgresServer) -> None:
-    """End all processes of the server at once, and wait until they are gone."""
+    """Kill all of the server's processes, and wait until they have exited."""
     while await server.pids():
         await server.kill()
         await asyncio.sleep(0.01)
 
 
 async def follow(config: ServerConfig, primary: str) -> None:
-    """Have the server follow the one at address primary: told anew when it is a running standby, else rejoined."""
+    """Make the server follow the primary at the given address.
+
+    A running standby is only repointed. Any other server, or one that then fails to stream, is rejoined.
+    """
     server = config.server
     if await server.pids() and server.is_standby:
         try:
@@ -175,6 +183,6 @@ async def follow(config: ServerConfig, primary: str) -> None:
 
 
 def main() -> int:
-    """Serve. argv[1] is the host's folder."""
+    """Run the agent. ``argv[1]`` is the host's directory."""
     asyncio.run(Agent(Path(sys.argv[1])).serve())
     return 0

@@ -23,11 +23,12 @@ LEASE_S: Final = 5
 class PgpoolFailures(FailureCatalog):
     """Adds the failures of Pgpool-II itself and of its link to the primary."""
 
-    # Stated, so that the drills are refused where the program is missing and the servers would come up alone.
+    # Naming the route makes the drills refuse to run if Pgpool-II is missing, instead of testing the bare
+    # servers.
     own_route = "pgpool"
 
     def standby_loss_stalls(self) -> bool:
-        """Pgpool-II connects each session to every server, so clients wait until it has detached the standby."""
+        """Return True: each session connects to every server, so clients stall until the standby is detached."""
         return True
 
     def unseen_loop_s(self) -> float:
@@ -35,11 +36,11 @@ class PgpoolFailures(FailureCatalog):
         return settings.pace(self.spec).period_s
 
     def partition_heal(self) -> float | str:
-        """Leave time for the lease that a remedy adds."""
+        """Return when to heal a partition. It allows time for the lease that a remedy may add."""
         return self.failover_s + LEASE_S
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield the cut after which Pgpool-II promotes a standby and cannot stop the primary."""
+        """Yield the partition after which Pgpool-II promotes a standby but cannot stop the old primary."""
         balancers = ",".join(balancer.name for balancer in settings.balancers(self.spec))
         yield self.weakness(
             self.replaced(
@@ -62,7 +63,10 @@ class PgpoolFailures(FailureCatalog):
             )
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the stalled failover, if a replication check begins before the health check gives up."""
+        """Yield the standard pitfalls, and a failover that a hung replication check stalls.
+
+        The latter applies only if a replication check can start before the health check fails.
+        """
         yield from super().pitfalls()
         stated = {**settings.parameters(self.spec), **settings.own_parameters(self.spec)}["sr_check_period"]
         if stated.isdecimal() and 0 < int(stated) < self.tolerated_s():
@@ -77,7 +81,7 @@ class PgpoolFailures(FailureCatalog):
             )
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add the loss of the only Pgpool-II."""
+        """Yield the untested items, starting with the loss of Pgpool-II if there is only one instance."""
         if not settings.uses_watchdog(self.spec):
             yield UntestedItem(
                 "Pgpool-II fails",
@@ -87,10 +91,10 @@ class PgpoolFailures(FailureCatalog):
 
 
 class PgpoolRemedies(RemedyCatalog):
-    """Adds the health check, the watchdog's heartbeat and the primary's lease."""
+    """Adds remedies that change the health check, the watchdog's heartbeat and the primary's lease."""
 
     def sync_on(self) -> Remedy:
-        """Return what synchronous_standby_names does by itself. Only Outlast's own scripts would suspend it."""
+        """Return strict synchronous replication, because only Outlast's own scripts could suspend it."""
         cost = "Each commit waits for a round trip to a standby. Writes stop when no standby is available."
         return Remedy({"sync": "strict"}, cost)
 
@@ -105,7 +109,7 @@ class PgpoolRemedies(RemedyCatalog):
             )
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Yield a health check, and no replication check that can block the failover."""
+        """Yield enabling health checks, disabling a blocking replication check, and the standard remedies."""
         if not settings.pace(self.spec).period_s:
             checks = settings.PACES["default"]
             yield self._health_check(
@@ -117,14 +121,21 @@ class PgpoolRemedies(RemedyCatalog):
         yield from super().for_no_failover()
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """First yield what ends a stalled failover, and what keeps the new primary's standby able to follow it."""
+        """Yield the standard remedies, preceded by two that are specific to Pgpool-II.
+
+        The lease keeps the remaining standby able to follow the new primary. Disabling the replication check
+        prevents a stalled failover.
+        """
         if any(entry.params.get("peers") for entry in self.faults()):
             yield from self.fences()
         yield from self._no_replication_check()
         yield from super().for_slow_recovery()
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
-        """Also yield the lease, without which a standby can get ahead of the new primary, and auto_failback."""
+        """Yield the standard remedies, preceded by the lease or ``auto_failback``, depending on the cause.
+
+        Without the lease, a standby can get ahead of the new primary.
+        """
         if self.is_caused_by("timeline-forked"):
             yield from self.fences()
         if self.is_caused_by("standby-detached"):
@@ -146,7 +157,7 @@ class PgpoolRemedies(RemedyCatalog):
             yield self._health_check(checks, f"A failover takes up to {longer_s} s longer.")
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield a health check, or a heartbeat between the Pgpool-II, that gives up within the RTO."""
+        """Yield health check or watchdog heartbeat settings that detect a failure within the RTO."""
         target_s = self.target_s()
         if self.hits("host_power_off", WATCHDOG_LEADER):
             dead_s = max(4, int(target_s or settings.outage_model(self.spec).outage_s) - 15)
@@ -172,12 +183,12 @@ class PgpoolRemedies(RemedyCatalog):
             )
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Clients wait until the health check has given up on the standby."""
+        """Also yield faster health checks, because clients wait until the standby's health check fails."""
         yield from self.faster_failover()
         yield from super().faster_standby_loss()
 
     def advice(self) -> str:
-        """Say what belongs in the user's own failover command."""
+        """Return advice for problems that settings cannot solve: your own failover command, and a lost quorum."""
         is_unsafe = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
         if is_unsafe and "failover_command" in PGPOOL.of(self.spec):
             return "Make failover_command power off the old primary's host before it promotes a standby."

@@ -1,4 +1,4 @@
-"""Which nodes Pgpool-II sends clients to, read from its status file so that sampling puts no load on it."""
+"""Reads which nodes are attached to Pgpool-II. It uses the status file, so that sampling adds no load."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.plugins.pgpool.command import STATUS
 
 
 def attached_nodes(balancers: Iterable[Host], numbers: Mapping[str, int]) -> dict[str, bool]:
-    """Return whether each node is attached, by the balancer that wrote its status last; {} while that is unknown.
+    """Return whether each node is attached, according to the newest status file. Return {} if there is none.
 
     Args:
         balancers: The balancers' hosts.

@@ -1,7 +1,8 @@
-"""Pgpool-II's process on its host: started, ended, given a new log, and made to forget a backend.
+"""Controls the Pgpool-II process on a host: starts and stops it, rotates its log, and removes a backend.
 
-A reload takes in new backends, but none that it has goes or changes before a restart. Source: Pgpool-II manual,
-"Backend Connection Settings".
+A reload can add backends, but changing or removing one requires a restart.
+
+Source: Pgpool-II manual, "Backend Connection Settings".
 """
 
 from __future__ import annotations
@@ -34,14 +35,14 @@ _LEFTOVERS: Final = (
 
 
 class BalancerProcess:
-    """The Pgpool-II that runs, or is to run, on a host. program: the path of ``pgpool``."""
+    """The Pgpool-II instance on a host, whether or not it is running. ``program`` is the path of ``pgpool``."""
 
     def __init__(self, host: Host, program: str) -> None:
         self._program = program
         self._host = host
 
     async def pids(self) -> list[int]:
-        """Return its processes, the one that all others belong to first; [] when it does not run."""
+        """Return the pids of its processes, with the main process first, or [] if it is not running."""
         running = [
             process
             for process in await self._host.processes()
@@ -59,7 +60,10 @@ class BalancerProcess:
         return next((pid for pid in await self.pids() if b"PCP: wait for connection" in _title(pid)), None)
 
     async def start(self, conf: str = settings.CONF) -> None:
-        """Start it with the file conf unless it runs, and wait until it knows its backends. Raises ClusterError."""
+        """Start Pgpool-II with the configuration file ``conf``, and wait until it has found a primary.
+
+        Do nothing if it is already running. Raises ClusterError if it does not start.
+        """
         host = self._host
         if await self.pids():
             return
@@ -87,7 +91,7 @@ class BalancerProcess:
             raise ClusterError(f"{error.message}\n{last_lines(host.folder / settings.LOG)}") from error
 
     async def stop(self) -> None:
-        """End it, and its clients' sessions, in order; kill what has not ended in time."""
+        """Shut Pgpool-II down, which disconnects its clients. Kill any processes that do not exit in time."""
         if pids := await self.pids():
             await self._host.signal(signal.SIGINT, pids=pids[:1])
 
@@ -101,7 +105,7 @@ class BalancerProcess:
             await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to exit")
 
     async def restart(self, *, watchdog: bool) -> None:
-        """End it and start it with its watchdog on or off. Raises ClusterError."""
+        """Restart Pgpool-II with its watchdog on or off. Raises ClusterError on failure."""
         await self.stop()
         await self.start(settings.CONF if watchdog else settings.ALONE_CONF)
 
@@ -110,9 +114,10 @@ class BalancerProcess:
         return bool(orders.read_config(self._host.folder)["peers"])
 
     async def rotate_log(self) -> str:
-        """Rename its log and have it begin a new one, without losing a line; returns the old one's new path.
+        """Rotate the log without losing a line, and return the path to which the old log was renamed.
 
-        Call it on the balancer's own host. The collector opens its file anew on SIGUSR1. Raises ClusterError.
+        The log collector reopens its file on SIGUSR1. Call this on the balancer's own host. Raises
+        ClusterError on failure.
         """
         collectors = [pid for pid in await self.pids() if b"PgpoolLogger" in _title(pid)]
         if not collectors:
@@ -127,15 +132,16 @@ class BalancerProcess:
 
         try:
             await wait_for(unmet, STOP_TIMEOUT_S, "Pgpool-II to open a new log file")
-        except ClusterError:  # its settings name another file
+        except ClusterError:  # Pgpool-II is configured to log to another file
             (self._host.folder / old).rename(log)
             raise
         return old
 
     def awaits_life_check(self) -> bool:
-        """Return whether its log says that its watchdog has started and does not act on missing heartbeats yet.
+        """Return whether the watchdog has started but its life check has not, so that it ignores missed heartbeats.
 
-        That begins ten wd_interval after it has heard every peer, and nothing but the log tells. O(size of the log).
+        The life check starts ten times ``wd_interval`` after the watchdog has heard from every peer. Only the
+        log shows this, so the cost is O(size of the log).
         """
         with contextlib.suppress(FileNotFoundError):
             log = (self._host.folder / settings.LOG).read_bytes()
@@ -145,7 +151,7 @@ class BalancerProcess:
         return False
 
     def forget(self, number: int) -> None:
-        """Take a backend out of what a stopped Pgpool-II remembers; the later ones move up by one."""
+        """Remove a backend from the status file of a stopped Pgpool-II. Later backends' numbers decrease by one."""
         path = self._host.folder / STATUS
         if path.exists():
             lines = path.read_text().splitlines()
@@ -156,4 +162,4 @@ def _title(pid: int) -> bytes:
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes()
     except OSError:
-        return b""  # a child that has ended since
+        return b""  # the process has exited in the meantime

@@ -1,7 +1,8 @@
-"""The program beside each Pgpool-II that has peers or grants a lease.
+"""The agent that runs next to each Pgpool-II instance if the cluster uses a watchdog or a lease.
 
-It keeps this balancer's copy of who leads, renews the primary's lease (lease.py), and moves the virtual address when
-the watchdog says so: Pgpool-II itself has no privilege for that, and a lab has no sudo.
+It maintains this balancer's copy of the leadership record, and renews the primary's lease (see ``lease.py``).
+It also moves the virtual IP for the watchdog, because Pgpool-II lacks the privilege to do that and a lab has
+no sudo.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ CATCH_UP_S: Final = 1.0
 
 
 def exchange(folder: Path, peers: Sequence[str]) -> list[str]:
-    """Leave the balancer of a folder and each of its peers with the newer of their records; returns who answered."""
+    """Exchange leadership records with the peers, so that each side keeps the newer one.
+
+    Return the addresses of the peers that responded.
+    """
     leadership = Leadership(folder)
     order = {"do": "record", "record": asdict(leadership.read())}
     answers = orders.tell_all(folder, peers, order, ANSWER_TIMEOUT_S)
@@ -32,7 +36,7 @@ def exchange(folder: Path, peers: Sequence[str]) -> list[str]:
 
 
 async def obey(folder: Path, order: Mapping[str, Any]) -> Mapping[str, object]:
-    """Carry out an order and return the answer. Raises OSError, ValueError."""
+    """Execute a request and return the response. Raises OSError or ValueError on failure."""
     match what := order.get("do"):
         case "record":
             leadership = Leadership(folder)
@@ -52,7 +56,7 @@ async def obey(folder: Path, order: Mapping[str, Any]) -> Mapping[str, object]:
 
 
 async def _catch_up(folder: Path) -> None:
-    """Learn of failovers that this balancer has missed."""
+    """Exchange records with the peers periodically, to learn of failovers that this balancer missed."""
     while peers := orders.read_config(folder)["peers"]:
         await asyncio.to_thread(exchange, folder, peers)
         await asyncio.sleep(CATCH_UP_S)
@@ -63,6 +67,6 @@ async def _serve(folder: Path) -> None:
 
 
 def main() -> int:
-    """Serve. argv[1] is the host's folder."""
+    """Run the agent. ``argv[1]`` is the host's directory."""
     asyncio.run(_serve(Path(sys.argv[1])))
     return 0

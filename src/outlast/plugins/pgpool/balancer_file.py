@@ -1,7 +1,7 @@
-"""The JSON of the balancer clusters, accepted as it is: balancers, each with a primary and replicas.
+"""Reads a JSON file that describes balancers, each with a primary and its replicas.
 
-Its keys are those of pgbalancer's pgbalancer_cluster_simple.json. `clusters` converts each balancer and its servers
-to a cluster specification.
+The format is that of pgbalancer's pgbalancer_cluster_simple.json, which is accepted unchanged.
+``BalancerCluster.clusters`` converts each balancer and its servers to a cluster specification.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ BALANCERS_MAX = 16
 REPLICAS_MAX = 16
 
 _PARAMETERS: Mapping[str, Parameter] = {"wal_level": "replica", "max_wal_senders": 10, "max_connections": 200}
-"""What the document's init script sets on every server."""
+"""The parameters that pgbalancer's init script sets on every server."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -59,7 +59,7 @@ class PoolConfig:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class BackendSpec:
-    """A PostgreSQL server behind a balancer. port: the published one."""
+    """A PostgreSQL server behind a balancer. ``port`` is its published port."""
 
     host: Name
     port: Port
@@ -69,14 +69,14 @@ class BackendSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class ReplicaSpec(BackendSpec):
-    """A replica. node_id: its backend number; 0 is the primary's."""
+    """A replica. ``node_id`` is its backend number, and the primary has the number 0."""
 
     node_id: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class BalancerSpec:
-    """One balancer and the servers behind it. All ports are published ones."""
+    """One balancer and the servers behind it. All ports are published ports."""
 
     name: Name
     ip_address: HostAddress
@@ -100,7 +100,7 @@ class BalancerSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class BalancerCluster:
-    """What such a file describes. No name, address or port is used twice; addresses are in the subnet."""
+    """The contents of the file. Names, addresses and ports must be unique, and addresses must be in the subnet."""
 
     cluster_name: Name
     network: BalancerNetwork
@@ -123,7 +123,7 @@ class BalancerCluster:
             taken[value] = owner
 
     def _used(self) -> Iterator[tuple[Path, str, str | int]]:
-        """Yield what must be unique: where it stands, whose it is, and the value itself."""
+        """Yield each value that must be unique, as (path in the file, owner, value)."""
         for index, balancer in enumerate(self.balancers):
             at: Path = ("balancers", index)
             yield (*at, "name"), balancer.name, balancer.name
@@ -138,7 +138,7 @@ class BalancerCluster:
                     yield (*where, key), server.host, getattr(server, key)
 
     def clusters(self) -> tuple[ClusterSpec, ...]:
-        """Return one Pgpool-II cluster per balancer; of several, each carries its balancer's name."""
+        """Return one Pgpool-II cluster per balancer. If there are several, each name ends with the balancer's name."""
         specs = tuple(self._cluster(balancer) for balancer in self.balancers)
         return specs if len(specs) > 1 else (replace(specs[0], name=self.cluster_name),)
 
@@ -181,7 +181,7 @@ class BalancerCluster:
 
 
 def load_balancers(path: str | FilePath) -> BalancerCluster:
-    """Return what a balancer JSON says, in its own terms. Raises ConfigError."""
+    """Parse and validate a balancer JSON file without converting it. Raises ConfigError if it is invalid."""
     return validate(BalancerCluster, read_document(FilePath(path)))
 
 

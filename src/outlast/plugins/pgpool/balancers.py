@@ -1,7 +1,9 @@
-"""All Pgpool-II of a cluster: one, or several whose watchdog elects a leader.
+"""All Pgpool-II instances of a cluster: a single one, or several whose watchdogs elect a leader.
 
-Only the leader of a quorum holds the virtual address and runs the failover command, once most members have found the
-same backend dead. Source: Pgpool-II 4.3 manual, "Watchdog".
+Only a leader with a quorum holds the virtual IP. It runs the failover command once a majority of the
+instances have found the same backend to be down.
+
+Source: Pgpool-II 4.3 manual, "Watchdog".
 """
 
 from __future__ import annotations
@@ -25,7 +27,12 @@ from outlast.systems.credentials import Credentials
 
 @dataclass(frozen=True, slots=True)
 class BalancerLook:
-    """What one balancer shows. backends: None when it does not answer. state: as ``status`` prints it."""
+    """The result of probing one balancer.
+
+    Attributes:
+        backends: Its backends, or None if it does not respond.
+        state: Its state, as ``outlast status`` prints it.
+    """
 
     name: str
     backends: tuple[NodeInfo, ...] | None
@@ -33,13 +40,13 @@ class BalancerLook:
 
 
 def entrance(spec: ClusterSpec) -> str:
-    """Return the name of the published port that clients take: the balancer's, or that of the virtual address."""
+    """Return the name of the published port that clients use: that of the virtual IP, or of the only balancer."""
     first = settings.balancers(spec)[0].name
     return f"{first}/virtual" if spec.virtual_address() else first
 
 
 def watchdog_state(info: WatchdogInfo | None) -> str:
-    """Return the state of a balancer that is meant to be in a watchdog. info: None when it gives none."""
+    """Return the state of a balancer that should be in a watchdog. ``info`` is None if it reported none."""
     if info is None or not info.members:
         return "without watchdog"
     if not info.has_quorum:
@@ -48,7 +55,7 @@ def watchdog_state(info: WatchdogInfo | None) -> str:
 
 
 class Balancers:
-    """The balancers of a spec, on their hosts of a lab."""
+    """The balancers of a cluster, and their hosts in a lab."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         self._spec = spec
@@ -61,7 +68,7 @@ class Balancers:
         return BalancerProcess(host, program_of(self._spec, PROCESS))
 
     async def look(self) -> list[BalancerLook]:
-        """Return what each balancer shows now, all asked at once; the one that decides comes first."""
+        """Probe all balancers concurrently. The watchdog leader comes first, and unreachable balancers come last."""
 
         async def at(host: Host) -> BalancerLook:
             backends, state = await asyncio.gather(_backends(host), self._state(host))
@@ -71,7 +78,7 @@ class Balancers:
         return sorted(looks, key=lambda look: (look.state != WATCHDOG_LEADER, look.backends is None))
 
     def watchdog_missing(self, looks: Sequence[BalancerLook]) -> str:
-        """Say what keeps the watchdog from being whole; "" when nothing does, or there is none."""
+        """Return why the watchdog is not healthy, or "" if it is healthy or the cluster has none."""
         if not settings.uses_watchdog(self._spec):
             return ""
         for place, look in enumerate(looks):
@@ -83,11 +90,11 @@ class Balancers:
         return f"the watchdog life check has not started on {', '.join(waiting)}" if waiting else ""
 
     async def pcp(self) -> Pcp:
-        """Return the administration of the balancer that decides; without a leader, of one that runs."""
+        """Return a PCP client for the watchdog leader. If there is no leader, prefer a balancer that responds."""
         return Pcp(await self._decider())
 
     async def backends(self) -> tuple[NodeInfo, ...] | None:
-        """Return the backends as the balancer that decides has them; None when it does not answer."""
+        """Return the backends according to the balancer that ``pcp`` selects, or None if it does not respond."""
         return await _backends(await self._decider())
 
     async def configure(self, spec: ClusterSpec, credentials: Credentials) -> None:
@@ -99,7 +106,7 @@ class Balancers:
                 await host.put("ping", settings.command_script(host.folder, "ping").encode(), 0o700)
 
     async def reload(self) -> None:
-        """Have every balancer that answers read its files. Raises PcpError."""
+        """Reload the configuration of every balancer that responds. Raises PcpError on failure."""
         for host in self.hosts:
             if await _backends(host) is not None:
                 await Pcp(host).reload()

@@ -1,4 +1,4 @@
-"""A running Pgpool-II cluster: what an operator can ask of it."""
+"""The operations on a running Pgpool-II cluster."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ MOVE_TIMEOUT_S: Final = 60.0
 
 
 class PgpoolCluster(BalancedServers):
-    """Servers behind Pgpool-II, which is told of every change before it could take that for a failure."""
+    """Servers behind Pgpool-II. Operations inform Pgpool-II first, so that it does not mistake them for failures."""
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Make a host for a node that follows the primary, and have the balancer lead to it."""
+        """Create a standby on a new host, and add it to Pgpool-II as a backend."""
         await super().add_node(node)
         await self.write_files()
         await self.start_agent(node.name)
@@ -33,7 +33,7 @@ class PgpoolCluster(BalancedServers):
         await self._attach(node.name)
 
     async def remove_node(self, node: str) -> None:
-        """Have the balancer lead nobody to a standby, then let it go, with its host."""
+        """Detach a standby and remove it with its host. Pgpool-II is restarted to renumber its backends."""
         number = self.number(node)
         if node != await self.primary():
             await self._detach(node)
@@ -57,13 +57,13 @@ class PgpoolCluster(BalancedServers):
         await asyncio.gather(*(process.start() for process in ran))
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Have servers and agents know these parameters; an agent first, since it may rebuild its server any moment."""
+        """Apply the parameters. The agents get them first, because an agent may rebuild its server at any time."""
         self.spec = with_parameters(self.spec, parameters)
         await self.write_files()
         await super().set_parameters(parameters)
 
     async def restart(self, node: str) -> None:
-        """Restart a node's server without the balancer taking that for a loss. Raises ClusterError when that fails."""
+        """Restart a node's server without triggering a failover. Raises ClusterError on failure."""
         if node != await self.primary():
             await self._detach(node)
             await super().restart(node)
@@ -77,12 +77,12 @@ class PgpoolCluster(BalancedServers):
             await self._tell(self.spec)
 
     async def _tell(self, spec: ClusterSpec) -> None:
-        """Give the balancers the settings of a spec; those that run read them at once."""
+        """Write the balancers' configuration for ``spec``, and reload those that are running."""
         await self.balancers.configure(spec, self.credentials)
         await self.balancers.reload()
 
     async def set_maintenance(self, node: str, on: bool) -> None:
-        """Take a standby out, so that the balancer leads nobody to it, or let it follow again."""
+        """Put a standby into maintenance and detach it, or end its maintenance and attach it again."""
         await super().set_maintenance(node, on)
         if on:
             await self._detach(node)
@@ -91,7 +91,7 @@ class PgpoolCluster(BalancedServers):
             await self._until_attached(node)
 
     async def reseed(self, node: str) -> None:
-        """Have the balancer lead nobody to a standby while its data are copied anew."""
+        """Reseed a standby, which is detached while its data is copied."""
         numbered = node in settings.node_ids(self.spec)
         if numbered and node not in (await self.primary(), self.leadership.read().primary):
             await self._detach(node)
@@ -102,12 +102,14 @@ class PgpoolCluster(BalancedServers):
                 await self._attach(node)
 
     async def _detach(self, node: str) -> None:
-        """Have the balancer lead nobody to a standby, and wait until that is so: it says yes to a detach before it does
-        it, and one that is done after the next attach would last for ever.
+        """Detach a standby, and wait until that has taken effect.
+
+        Pgpool-II acknowledges a detach before performing it. If the detach ran after the next attach, the
+        node would stay detached forever.
         """
         if await self.balancers.backends() is None:
             return
-        with contextlib.suppress(PcpError):  # it may have noticed by itself
+        with contextlib.suppress(PcpError):  # Pgpool-II may have detached it already
             await (await self.balancers.pcp()).detach(self.number(node))
 
         async def unmet() -> str:
@@ -117,7 +119,7 @@ class PgpoolCluster(BalancedServers):
         await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to detach {node}")
 
     async def _reload_balancer(self, node: str) -> None:
-        """Have the balancer read its files, and wait until it knows node."""
+        """Reload Pgpool-II, and wait until it lists the node as a backend."""
 
         async def unmet() -> str:
             backends = await self.balancers.backends()
@@ -130,7 +132,7 @@ class PgpoolCluster(BalancedServers):
         await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to add {node} as a backend")
 
     async def switchover(self, target: str | None) -> str:
-        """Have Pgpool-II move a healthy primary to target, by default its synchronous standby; returns it."""
+        """Switch over to ``target``, by default the synchronous standby, through Pgpool-II. Return the new primary."""
         view = await self.view()
         if view.primary is None:
             raise ClusterError(
@@ -152,7 +154,7 @@ class PgpoolCluster(BalancedServers):
         return await self.failover(target)
 
     async def failover(self, target: str | None) -> str:
-        """Have Pgpool-II promote a standby, also when there is no primary that takes writes; returns it."""
+        """Promote a standby through Pgpool-II, even if no primary accepts writes. Return the new primary."""
         old = self.leadership.read().primary
         if target == old:
             raise ClusterError(f"{target} is already the primary")
@@ -168,7 +170,7 @@ class PgpoolCluster(BalancedServers):
                 wish.unlink(missing_ok=True)
 
     async def _leads(self, wanted: Callable[[str | None], bool], who: str) -> str:
-        """Wait until the primary is as wanted, and Pgpool-II knows it too; returns it."""
+        """Wait until the primary satisfies ``wanted`` and Pgpool-II has detected it. Return the primary."""
         primary: str | None = None
 
         async def unmet() -> str:
@@ -192,7 +194,7 @@ class PgpoolCluster(BalancedServers):
         return primary
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return why a standby would not be promoted: what it lacks itself, or that Pgpool-II leads nobody to it."""
+        """Return, for each standby that would not be promoted, the reason. Being detached is one such reason."""
         reasons = dict(await super().obstacles())
         for backend in await self.balancers.backends() or ():
             name = next((node.name for node in self.spec.nodes if node.address == backend.address), "")

@@ -1,14 +1,18 @@
-"""The commands that Pgpool-II runs: on its own host, and for online recovery on the primary's.
+"""The commands that Pgpool-II runs on its own host or, for online recovery, on the primary's host.
 
-    failover FAILED NEW_MAIN OLD_PRIMARY    fence the old primary ─▶ choose ─▶ record ─▶ promote
-    promote FAILED NEW_MAIN OLD_PRIMARY     promote and no more: what a first script of one's own does
-    follow NODE NEW_PRIMARY                 have a node follow, rewound where it must be ─▶ attach it again
-    recover < NODE_ADDRESS PRIMARY_ADDRESS  have a node replace its data with a copy of the primary's
-    address-up, address-down, announce, ping ADDRESS        the watchdog's virtual address
+    failover FAILED NEW_MAIN OLD_PRIMARY    Fence the old primary, then choose, record and promote a standby.
+    promote FAILED NEW_MAIN OLD_PRIMARY     Only promote, as a naive failover script would.
+    follow NODE NEW_PRIMARY                 Repoint or rewind a node, and attach it again.
+    recover < NODE_ADDRESS PRIMARY_ADDRESS  Replace a node's data with a copy of the primary's.
+    address-up, address-down, announce, ping ADDRESS
+                                            Manage the watchdog's virtual IP.
 
-Pgpool-II itself only asks for some command that promotes; without the first step, and without a follow that really
-stops and rewinds an old primary, two servers take writes. Numbers are backend numbers; argv[1] is the host's folder.
-Kept to the standard library and small modules: it starts anew for every call.
+``argv[1]`` is the host's directory, and the command follows it. Nodes are given by their backend numbers.
+
+Pgpool-II itself requires only a command that promotes. Without fencing, and without a ``follow`` that stops
+and rewinds the old primary, two servers would accept writes.
+
+This module imports only the standard library and small modules, because each call starts a new process.
 """
 
 from __future__ import annotations
@@ -35,10 +39,10 @@ from outlast.systems import operator_log
 from outlast.units import parse_lsn
 
 TARGET: Final = "target"
-"""A file that is there while Outlast moves the primary: the node that was asked for, or nothing for the best."""
+"""A file that exists while Outlast requests a failover. It names the target, or is empty for the best standby."""
 LOG: Final = "log/failover.log"
 STATUS: Final = "pgpool_status"
-"""Where Pgpool-II records whether each backend is up, one a line. It writes the file before it runs a command."""
+"""Pgpool-II's status file, with one line per backend. Pgpool-II writes it before it runs a command."""
 STATE_TIMEOUT_S: Final = 4.0
 FENCE_TIMEOUT_S: Final = 12.0
 PROMOTE_TIMEOUT_S: Final = 40.0
@@ -48,12 +52,17 @@ LOCK_TIMEOUT_S: Final = 30.0
 ATTACH_TIMEOUT_S: Final = 15.0
 ATTACH_TRIES: Final = 10
 UNKNOWN: Final = -1
-"""Pgpool-II's number for a primary that it does not know."""
+"""The backend number that Pgpool-II passes when it does not know the node."""
 
 
 @dataclass(frozen=True, slots=True)
 class CommandNode:
-    """A server as the commands know it. successors: their priorities. eligible: whom its commits may wait for."""
+    """A server, as described in the commands' configuration.
+
+    Attributes:
+        successors: The priority of each standby that may replace it as the primary.
+        eligible: The standbys that may be synchronous while it is the primary.
+    """
 
     name: str
     address: str
@@ -62,7 +71,7 @@ class CommandNode:
 
 
 class Commands:
-    """One call. folder: of the host that it runs on."""
+    """The commands, for one invocation. ``folder`` is the directory of the host on which they run."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -83,14 +92,15 @@ class Commands:
         }
 
     def failover(self, failed: int, new_main: int, old_primary: int) -> None:
-        """Promote a standby when it is the primary that was lost. Raises CommandError when no choice is safe."""
+        """Promote a standby if the failed node is the primary. Raises CommandError if no choice is safe."""
         # Since 4.4, Pgpool-II repeats the command for every backend that went down earlier in the same queue of
         # requests, even one that has been attached and promoted since. With no backend left, it skips writing STATUS.
         if new_main != UNKNOWN and self._is_attached(failed):
             say(f"{self._nodes[failed].name} is still attached; nothing to do")
             return
         with self._record() as record:
-            # Unknown: it looked for one while that was dead already, say because a standby was attached just then.
+            # old_primary is UNKNOWN if Pgpool-II searched for the primary when it was already down, for
+            # example because a standby was attached at that moment.
             if old_primary not in (failed, UNKNOWN) or self._nodes[failed].name != record.primary:
                 self._standby_lost(failed)
                 return
@@ -116,7 +126,9 @@ class Commands:
         ranks, target = dict(old.successors), ""
         try:
             if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
-                target = self._nodes[new_main].name  # pcp_promote_node, as far as its arguments tell
+                target = self._nodes[
+                    new_main
+                ].name  # a live primary suggests pcp_promote_node, whose target is new_main
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
             say(f"{old.name} could not be fenced: {error}; Pgpool-II no longer routes clients to it")
@@ -146,7 +158,8 @@ class Commands:
         names = synchronous_standby_names(self._sync, waits_for, self._sync_standbys)
         self._tell(new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S)
         say(f"{name} is promoted")
-        # Before Pgpool-II gets to its follow commands, one after another: commits wait for these standbys.
+        # Repoint the standbys now, because commits wait for them and Pgpool-II runs its follow commands
+        # later, one at a time.
         with ThreadPoolExecutor(len(others) + 1) as pool:
             list(
                 pool.map(
@@ -156,7 +169,7 @@ class Commands:
             )
 
     def _wait_out_lease(self, old: CommandNode, term: int) -> None:
-        """Return once a primary that cannot be reached has lost its lease. Raises CommandError."""
+        """Wait until an unreachable primary's lease has expired. Raises CommandError unless a majority withholds it."""
         lease.withhold(self._folder, term)
         order = {"do": "withhold", "term": term}
         agreed = 1 + len(orders.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
@@ -186,7 +199,7 @@ class Commands:
         say(f"{self._nodes[failed].name}, a standby, is detached; no promotion is needed")
 
     def promote(self, failed: int, new_main: int, old_primary: int) -> None:
-        """Promote the new main node and do nothing else: no fence, no record, no choice."""
+        """Promote the new main node, without fencing, choosing the best standby or updating the record."""
         if failed == old_primary and self._allows("failover_script"):
             order = {"do": "promote", "old": self._nodes[failed].address}
             with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
@@ -195,7 +208,10 @@ class Commands:
             say(f"{self._nodes[new_main].name} is promoted; {self._nodes[failed].name} was not fenced")
 
     def follow(self, number: int, new_primary: int) -> None:
-        """Have a node follow the new primary and attach it. Raises CommandError when it does not come to that."""
+        """Make a node follow the new primary, and attach it. An unreachable node stays detached.
+
+        Raises CommandError if either step fails.
+        """
         node, primary = self._nodes[number], self._nodes[new_primary]
         if not self._allows("follow_script"):
             return
@@ -230,16 +246,16 @@ class Commands:
         raise CommandError(f"{node.name} could not be attached: {done.stderr.strip()}")
 
     def recover(self, address: str, primary: str) -> None:
-        """Have the node at address replace its data with a copy of the primary's, and stream. Raises CommandError."""
+        """Reseed the node at ``address`` from the primary, and wait until it streams. Raises CommandError."""
         orders.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
         say(f"{address} was reseeded from {primary} and is streaming")
 
     def move_address(self, what: str, address: str) -> None:
-        """Have this balancer's agent take, drop or announce the virtual address. Raises CommandError."""
+        """Ask this balancer's agent to add, remove or announce the virtual IP. Raises CommandError on failure."""
         orders.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
 
     def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
-        """Have commits wait for a standby too that follows again, where sync asks for that."""
+        """Add a standby that is following again to the synchronous standbys, if it is eligible."""
         with self._record() as record:
             if (
                 self._sync == "off"
@@ -249,7 +265,7 @@ class Commands:
             ):
                 return
             both = (*record.waits_for, node.name)
-            self._write(replace(record, waits_for=both))  # it names at least those that are waited for
+            self._write(replace(record, waits_for=both))  # the record must include every synchronous standby
             self._tell(
                 primary,
                 {
@@ -261,7 +277,7 @@ class Commands:
             say(f"commits on {primary.name} wait for {', '.join(both)}")
 
     def _held(self, nodes: Sequence[CommandNode]) -> dict[str, Held]:
-        """Return how much of the history each standby that answers holds."""
+        """Return the WAL position of each standby that responds."""
 
         def ask(node: CommandNode) -> Mapping[str, Any]:
             try:
@@ -282,15 +298,15 @@ class Commands:
         return next(node for node in self._nodes.values() if node.name == name)
 
     def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
-        """Give a node's agent an order and return its answer. Raises CommandError, OSError."""
+        """Send a request to a node's agent and return the response. Raises CommandError or OSError."""
         return orders.tell(self._folder, node.address, order, timeout_s)
 
     @contextlib.contextmanager
     def _record(self) -> Iterator[Record]:
-        """Hold the lock for a with block, and yield the newest record of this balancer and the peers that answer."""
+        """Hold the leadership lock, and yield the newest record among this balancer and its reachable peers."""
         with (self._folder / "leadership.lock").open("w") as file:
             self._lock(file.fileno())
-            self._peers = exchange(self._folder, self._peers)  # a silent one costs its time-out only once
+            self._peers = exchange(self._folder, self._peers)  # wait for an unreachable peer only once
             yield self._leadership.read()
 
     def _write(self, record: Record) -> None:
@@ -310,12 +326,12 @@ class Commands:
 
 
 def say(message: str) -> None:
-    """Write into the log what is done."""
+    """Write a timestamped message to the log."""
     print(time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime()), message, flush=True)
 
 
 def main() -> int:
-    """Run one command; its words go to the log of its host."""
+    """Run one command, with its output redirected to the host's failover log."""
     folder, what, words = Path(sys.argv[1]), sys.argv[2], sys.argv[3:]
     answer = os.dup(1)
     handle = os.open(folder / LOG, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)

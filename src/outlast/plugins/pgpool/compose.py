@@ -1,4 +1,4 @@
-"""Pgpool-II as a container, in front of streaming servers."""
+"""Exports Pgpool-II as a Docker Compose service in front of streaming replication servers."""
 
 from __future__ import annotations
 
@@ -23,7 +23,11 @@ PCP_PASSWORD: Final = {settings.PCP_USER: "PCP_PASSWORD"}
 
 
 def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
-    """Return what the cluster brings. roles: passwords of the database's own roles."""
+    """Return the cluster's containers and configuration files.
+
+    Args:
+        roles: Maps further database roles to the variables that hold their passwords.
+    """
     servers = streaming.parts(spec, roles)
     balancer = next(iter(settings.balancers(spec)), None)
     if balancer is None:
@@ -45,7 +49,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     failback = {
         "auto_failback": "on",
         "auto_failback_interval": "5",
-    }  # a standby that streams again is attached
+    }  # reattaches a standby once it is streaming again
     own |= {name: value for name, value in failback.items() if name not in stated}
     texts = {
         "pgpool.conf": pgpool_conf(spec, own, releases.OLDEST),

@@ -1,4 +1,4 @@
-"""Pgpool-II: what it thinks of its backends, and what it sends to each."""
+"""The Grafana dashboard for Pgpool-II, which shows each backend's status and the queries sent to it."""
 
 from __future__ import annotations
 

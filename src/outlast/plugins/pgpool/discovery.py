@@ -1,4 +1,4 @@
-"""Finds the servers behind a user's Pgpool-II."""
+"""Discovers the servers behind your Pgpool-II."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
 
 class PgpoolAttachment(ManagerAttachment):
-    """Pgpool-II lists its backends to any client."""
+    """Discovers the backends with ``SHOW pool_nodes``, which any client may run."""
 
     name = "pgpool"
 
     async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
-        """Add the backends, and Pgpool-II as the clients' route. A plain server refuses the statement."""
+        """Add the backends, and Pgpool-II as the clients' route. A plain PostgreSQL server rejects the statement."""
         backends = await fetch_within(connection, "SHOW pool_nodes", LOOK_TIMEOUT_S)
         found.members = [
             ListedMember(f"backend-{number}", host, int(port), False) for number, host, port, *_ in backends
@@ -26,7 +26,7 @@ class PgpoolAttachment(ManagerAttachment):
     async def read_configuration(
         self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
-        """Take it for the manager if the cluster was found through it, and shows no other."""
+        """Assume that Pgpool-II is the manager if the cluster was discovered through it and has no other manager."""
         is_listed = all(re.fullmatch(r"backend-\d+", name) for name in access.places)
         if access.clients and is_listed and not live.system:
             live.system, live.is_certain = self.name, False

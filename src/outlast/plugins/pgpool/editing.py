@@ -1,4 +1,4 @@
-"""Changes pgpool.conf."""
+"""Edits pgpool.conf."""
 
 from __future__ import annotations
 
@@ -27,17 +27,17 @@ class PgpoolEditor(ConfigEditor):
     formats = ("pgpool",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Change each Pgpool-II's file."""
+        """Yield the edited pgpool.conf files, unless the change includes the lease."""
         origins = {str(path[-1]): at for path, at in change.origins.items() if path[0] == "pgpool"}
         if LEASE not in change.named("pgpool"):
             yield with_assignments(sources, change.named("pgpool"), origins)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Reload or restart each instance."""
+        """Return the steps after the edit: repeat it on every instance, and reload or restart each one."""
         return ["Make this change on every Pgpool-II instance.", _activation(change)]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Name the lines. The lease is Outlast's own, and no setting of Pgpool-II."""
+        """Return instructions for applying the change by hand. The lease needs an agent, because Pgpool-II has none."""
         settings = change.named("pgpool")
         lease_s = settings.pop(LEASE, None)
         lines = ", ".join(f"{name} = {conf_value(value)}" for name, value in settings.items())

@@ -1,4 +1,4 @@
-"""pgpool.conf for the user's own machines."""
+"""Exports pgpool.conf for use on your own machines."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _CONFIG_FOLDER: Final = "/etc/pgpool2"
 
 
 def config_files(spec: ClusterSpec) -> dict[str, str]:
-    """Return pgpool.conf, with a failover script if the nodes have ranks; nothing without a Pgpool-II."""
+    """Return pgpool.conf, or no files if the cluster has no Pgpool-II.
+
+    A failover script is included if any node has a priority or is read-only.
+    """
     if not settings.balancers(spec):
         return {}
     if any(node.priority is not None or node.role == "read-only" for node in spec.nodes):
@@ -34,33 +37,37 @@ def config_files(spec: ClusterSpec) -> dict[str, str]:
 
 
 def config_coverage(spec: ClusterSpec) -> Coverage:
-    """Return what ``config_files`` holds."""
+    """Return which settings ``config_files`` exports."""
     if not settings.balancers(spec):
         return Coverage()
     gaps = {
         f"pgpool.{name}": "this setting applies only to labs" for name in _COMMANDS if name in PGPOOL.of(spec)
     }
     only_numbers = all(node.tags.keys() <= {"node_id"} for node in spec.nodes)
-    roles = [ROLES] if spec.primary() == spec.nodes[0] else []  # pgpool.conf names no primary
+    roles = [ROLES] if spec.primary() == spec.nodes[0] else []  # pgpool.conf does not name the primary
     return Coverage((*roles, PRIORITIES, "profile", "pgpool", *([TAGS] if only_numbers else [])), gaps)
 
 
 def failover_command(spec: ClusterSpec, folder: str) -> str:
-    """Return the command that runs the failover script in folder, with each node's priority."""
+    """Return the command that runs the failover script in ``folder``, with each node's priority as an argument."""
     return f"sh {folder}/{FAILOVER_SCRIPT} %d %P {' '.join(map(_ranked, spec.nodes))}"
 
 
 def _ranked(node: NodeSpec) -> str:
-    """Return a server as the script takes it: NAME=PRIORITY, where 0 is never promoted."""
+    """Return a node as an argument of the script, ``NAME=PRIORITY``. Priority 0 is never promoted."""
     priority = 1 if node.priority is None else node.priority
     return f"{node.name}={0 if node.role == 'read-only' else priority}"
 
 
 def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str], release: Release | None = None) -> str:
-    """Return pgpool.conf without a lab's own commands. own: settings instead of a lab's.
+    """Return pgpool.conf without the commands that work only in a lab.
 
-    release: of the Pgpool-II that will read it; the cluster's by default.
-    Raises UnavailableError for what needs a lab's agents.
+    Args:
+        own: Settings that override all others.
+        release: The Pgpool-II release that will read the file. The default is the cluster's.
+
+    Raises:
+        UnavailableError: The cluster uses the watchdog or the lease, which need a lab's agents.
     """
     if settings.uses_watchdog(spec):
         raise UnavailableError(

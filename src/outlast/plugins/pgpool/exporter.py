@@ -1,4 +1,4 @@
-"""Pgpool-II as the exporter sees it: what it says of its backends. Source: Pgpool-II 4.3 manual, "SHOW POOL_NODES"."""
+"""The exporter's probe for Pgpool-II's backends. Source: Pgpool-II 4.3 manual, "SHOW POOL_NODES"."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from outlast.plugins.monitoring.exporter.state import ManagerSample
 
 _QUERY: Final = "SHOW POOL_NODES"
 _UP: Final = ("up", "waiting")
-"""Its words for a backend that it sends to, or would."""
+"""The statuses of an attached backend. ``waiting`` means that it has no connections yet."""
 
 
 class PgpoolProbe:
-    """Asks the balancer, as a client of it, over one connection that is kept."""
+    """Queries Pgpool-II as an ordinary client, over one persistent connection."""
 
     def __init__(self, config: ExporterConfig) -> None:
         self._config = config
@@ -32,7 +32,7 @@ class PgpoolProbe:
         )
 
     async def sample(self) -> Mapping[str, ManagerSample]:
-        """Return what the balancer says of each node; while it is away nothing is known of any."""
+        """Return Pgpool-II's view of each node. While Pgpool-II is unreachable, every node is unknown."""
         samples: dict[str, ManagerSample] = {}
         names = {node.address: node.name for node in self._config.nodes}
         with contextlib.suppress(psycopg.Error, OSError, KeyError, ValueError, IndexError):
@@ -44,7 +44,7 @@ class PgpoolProbe:
 
 
 def backend_sample(status: str, role: str, selects: int) -> ManagerSample:
-    """Return what one row of SHOW POOL_NODES says."""
+    """Convert one row of SHOW POOL_NODES to a sample."""
     return ManagerSample(
         is_up=status in _UP,
         state=f"{status} {role}",

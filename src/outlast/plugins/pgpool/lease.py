@@ -1,10 +1,17 @@
-"""Fences a primary that the failover command cannot reach: it runs only while most balancers renew its lease.
+"""A lease that fences a primary that the failover command cannot reach.
 
-    primary's agent ── renew ──▶ each balancer's agent    grants while its record names that node
-    failover command ── withhold ──▶ most balancers       waits a whole lease, and only then chooses a successor
+The primary runs only while a majority of the balancers renew its lease:
 
-Two majorities share a balancer, so no renewal succeeds after that. The agent kills its server before the lease ends,
-counted from when it asked. An agent that is dead or frozen kills nothing. Source: Gray and Cheriton, "Leases", 1989.
+- The primary's agent sends ``renew`` to each balancer's agent, which grants it while its leadership record
+  names that node.
+- The failover command sends ``withhold`` to the balancers. Once a majority has agreed, it waits for a full
+  lease period, and only then chooses a new primary.
+
+Any two majorities share a balancer, so no renewal can succeed after the ``withhold``. The agent measures the
+lease from the time of its request, and kills its server before the lease expires. The fence fails if that
+agent is dead or frozen.
+
+Source: Gray and Cheriton, "Leases", 1989.
 """
 
 from __future__ import annotations
@@ -25,17 +32,20 @@ ANSWER_TIMEOUT_S: Final = 1.0
 LEASE_S_MIN: Final = 3
 WITHHELD: Final = "lease-withheld.json"
 WITHHELD_S: Final = 30.0
-"""How long after the lease a failover has to name a successor; if it has given up, the old primary may go on."""
+"""The time that a failover has, after the lease has expired, to record a new primary.
+
+After that, the failover counts as abandoned, and the old primary's lease can be renewed again.
+"""
 
 
 def withhold(folder: Path, term: int) -> None:
-    """Have the balancer of a folder renew no lease of a term while a failover lasts, also after a restart."""
+    """Stop this balancer from renewing the lease of ``term`` during a failover. The decision survives a restart."""
     until = time.time() + orders.read_config(folder)["lease_s"] + WITHHELD_S
     write_atomic(folder / WITHHELD, json.dumps({"term": term, "until": until}), synced=True)
 
 
 def grants(folder: Path, node: str) -> bool:
-    """Return whether the balancer of a folder renews a node's lease now."""
+    """Return whether the balancer whose directory is ``folder`` would renew the node's lease now."""
     record = Leadership(folder).read()
     try:
         withheld = json.loads((folder / WITHHELD).read_text())
@@ -45,7 +55,7 @@ def grants(folder: Path, node: str) -> bool:
 
 
 async def is_renewed(folder: Path) -> bool:
-    """Ask all balancers for the lease of the node of a folder; returns whether most grant it in ANSWER_TIMEOUT_S."""
+    """Request a renewal from all balancers. Return whether a majority grants it within ``ANSWER_TIMEOUT_S``."""
     config = orders.read_config(folder)
     order = {"do": "renew", "node": folder.name}
     asked = [
@@ -62,15 +72,19 @@ async def keep(
     renew: Callable[[], Awaitable[bool]],
     lose: Callable[[], Awaitable[None]],
 ) -> None:
-    """Renew a lease for as long as it is needed, for ever, and call lose before it ends without a renewal.
+    """Renew a lease in an endless loop, and call ``lose`` before it expires if it cannot be renewed.
 
-    renew: returns within ANSWER_TIMEOUT_S. A server that has just become primary has one lease to get its first.
+    A server that has just become the primary has one lease period to get its first renewal.
+
+    Args:
+        needed: Returns whether the server currently needs the lease.
+        renew: Returns whether the lease was renewed. It must finish within ``ANSWER_TIMEOUT_S``.
     """
     ends = time.monotonic() + lease_s
     while True:
         asked = time.monotonic()
         if not await needed() or await renew():
             ends = asked + lease_s
-        elif time.monotonic() + RENEW_S + ANSWER_TIMEOUT_S >= ends:  # the next try could end too late
+        elif time.monotonic() + RENEW_S + ANSWER_TIMEOUT_S >= ends:  # the next try may be too late
             await lose()
         await asyncio.sleep(RENEW_S)

@@ -1,4 +1,4 @@
-"""Where the exporter finds Pgpool-II."""
+"""Adds Pgpool-II's address to the exporter's configuration."""
 
 from __future__ import annotations
 

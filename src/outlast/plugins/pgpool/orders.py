@@ -1,6 +1,7 @@
-"""How orders reach the agents: one JSON line a connection, {"token", "do", …}, answered by one line.
+"""The protocol for requests to the agents, which the code calls orders.
 
-They cross the lab's wires, so a partition stops them as it would stop SSH.
+Each connection carries one JSON line, ``{"token": …, "do": …}``, and one line in response. Requests travel
+over the lab's network, so a partition blocks them as it would block SSH.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from outlast.errors import OutlastError
 from outlast.hosts import certificates
 
 CONFIG: Final = "failover.json"
-"""On every host: the token, the nodes, and the balancers other than this one."""
+"""The file on every host with the shared token, the nodes, and the balancers other than that host."""
 PORT: Final = 5999
 CONNECT_TIMEOUT_S: Final = 1.0
 LINE_BYTES_MAX: Final = 65536
@@ -27,19 +28,24 @@ Obey = Callable[[Mapping[str, Any]], Awaitable[Mapping[str, object]]]
 
 
 class CommandError(Exception):
-    """What could not be done; its text goes to the log."""
+    """A command failed. The message goes to the log."""
 
 
 def read_config(folder: Path) -> dict[str, Any]:
-    """Return what the host of a folder knows of its cluster now."""
+    """Read the current cluster configuration from a host's directory."""
     config: dict[str, Any] = json.loads((folder / CONFIG).read_text())
     return config
 
 
 def tell(folder: Path, address: str, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
-    """Give the agent at address an order from the host of folder and return its answer.
+    """Send a request to the agent at ``address``, and return its response.
 
-    Raises CommandError when it refuses or fails, OSError when it does not answer within timeout_s.
+    Args:
+        folder: The directory of the sending host.
+
+    Raises:
+        CommandError: The agent refused the request or failed to execute it.
+        OSError: The agent is unreachable, or did not respond within ``timeout_s``.
     """
     token = read_config(folder)["token"]
     connection = socket.create_connection((address, PORT), CONNECT_TIMEOUT_S)
@@ -61,7 +67,7 @@ def tell(folder: Path, address: str, order: Mapping[str, object], timeout_s: flo
 def tell_all(
     folder: Path, addresses: Sequence[str], order: Mapping[str, object], timeout_s: float
 ) -> dict[str, Mapping[str, Any]]:
-    """Give several agents an order at once; returns the answers of those that obeyed, by address."""
+    """Send a request to several agents concurrently, and return the successful responses by address."""
 
     def attempt(address: str) -> Mapping[str, Any] | None:
         try:
@@ -75,7 +81,7 @@ def tell_all(
 
 
 async def serve(folder: Path, obey: Obey) -> None:
-    """Answer orders for ever on the address of the host of folder. obey: returns the answer to one."""
+    """Serve requests forever on the host's address. ``obey`` executes a request and returns the response."""
     config = read_config(folder)
 
     async def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,7 +1,8 @@
-"""PCP, by which Pgpool-II is administered: its own tools, run on the balancer's host.
+"""A client for PCP, Pgpool-II's administration protocol. It runs the ``pcp_*`` tools on the balancer's host.
 
-The password stands in a file (PCPPASSFILE), never in argv. A call takes about 0.1 s. Source: Pgpool-II manual,
-"PCP commands".
+The password is passed in a file (``PCPPASSFILE``), never on the command line. A call takes about 0.1 s.
+
+Source: Pgpool-II manual, "PCP commands".
 """
 
 from __future__ import annotations
@@ -20,15 +21,21 @@ CALL_TIMEOUT_S: Final = 10.0
 LONG_TIMEOUT_S: Final = 90.0
 _DROPPED: Final = "unable to read data from socket"
 _NOT_REPEATABLE: Final = ("pcp_detach_node", "pcp_promote_node", "pcp_recovery_node")
-"""A second call of these could start a second failover or recovery."""
+"""The tools that are never retried, because a second call could start a second failover or recovery."""
 _FIELD: Final = re.compile(r"^\s*([A-Za-z][^:]*?)\s*:\s*(.*?)\s*$")
 
 
 @dataclass(frozen=True, slots=True)
 class NodeInfo:
-    """A backend as Pgpool-II sees it. status: ``up``, ``down``, ``waiting`` or ``unused``, its own word; pg_status:
-    what it last saw of the server; role, pg_role: what it takes it for, and what the server says. lag_bytes: how far
-    replication is behind."""
+    """A backend, as Pgpool-II reports it.
+
+    Attributes:
+        status: Pgpool-II's own status for it: ``up``, ``down``, ``waiting`` or ``unused``.
+        pg_status: The status of the server when Pgpool-II last checked it.
+        role: The role that Pgpool-II assumes it has.
+        pg_role: The role that the server reports.
+        lag_bytes: The replication lag.
+    """
 
     number: int
     address: str
@@ -42,34 +49,34 @@ class NodeInfo:
 
     @property
     def attached(self) -> bool:
-        """Whether Pgpool-II leads clients to it."""
+        """Whether Pgpool-II routes clients to it."""
         return self.status in ("up", "waiting")
 
 
 @dataclass(frozen=True, slots=True)
 class WatchdogInfo:
-    """A watchdog as one member sees it, field by field as Pgpool-II names them. members: itself first."""
+    """One member's view of the watchdog, with Pgpool-II's field names. That member is the first in ``members``."""
 
     cluster: dict[str, str]
     members: tuple[dict[str, str], ...]
 
     @property
     def status(self) -> str:
-        """What this member is: ``LEADER``, ``STANDBY``, ``JOINING``, …"""
+        """This member's status, such as ``LEADER``, ``STANDBY`` or ``JOINING``."""
         return self.members[0].get("Status Name", "") if self.members else ""
 
     @property
     def has_quorum(self) -> bool:
-        """Whether its leader has enough members for a failover and the virtual address."""
+        """Whether the watchdog has the quorum that is needed for a failover and for the virtual IP."""
         return self.cluster.get("Quorum state") in ("QUORUM EXIST", "QUORUM IS ON THE EDGE")
 
 
 class PcpError(ClusterError):
-    """Pgpool-II refused, or did not answer."""
+    """Pgpool-II rejected a request or did not respond."""
 
 
 class Pcp:
-    """The Pgpool-II on a host. Every method raises PcpError with its words, HostError when the host is off."""
+    """A PCP client for the Pgpool-II on a host. Every method raises PcpError if it fails or the host is down."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
@@ -85,20 +92,28 @@ class Pcp:
         return _node_info(number, _fields(await self._call("pcp_node_info", "-n", str(number), "-v")))
 
     async def attach(self, number: int) -> None:
-        """Have clients led to a backend again; Pgpool-II does so a moment after it has answered."""
+        """Attach a backend. It takes effect shortly after Pgpool-II responds."""
         await self._call("pcp_attach_node", "-n", str(number))
 
     async def detach(self, number: int, *, gracefully: bool = False) -> None:
-        """Have no clients led to a backend; of the primary, that is a failover. gracefully: once all have gone."""
+        """Detach a backend. Detaching the primary causes a failover.
+
+        Args:
+            gracefully: Whether to wait until all clients have disconnected.
+        """
         await self._call("pcp_detach_node", "-n", str(number), *(["-g"] if gracefully else []))
 
     async def promote(self, number: int, *, switchover: bool) -> None:
-        """Take a backend for the primary, with switchover through the failover command; without it Pgpool-II only
-        changes its own mind, and two servers take writes."""
+        """Make a backend the primary.
+
+        Args:
+            switchover: Whether to run the failover command. Without it, Pgpool-II changes only its internal
+                state, and two servers can end up accepting writes.
+        """
         await self._call("pcp_promote_node", "-n", str(number), *(["-s"] if switchover else []))
 
     async def recover(self, number: int) -> None:
-        """Have a backend rebuilt from the primary (online recovery)."""
+        """Rebuild a backend from the primary (online recovery)."""
         await self._call("pcp_recovery_node", "-n", str(number), timeout_s=LONG_TIMEOUT_S)
 
     async def processes(self) -> tuple[int, ...]:
@@ -106,14 +121,14 @@ class Pcp:
         return tuple(int(word) for word in (await self._call("pcp_proc_count")).split() if word.isdigit())
 
     async def process_info(self, pid: int | None = None) -> tuple[dict[str, str], ...]:
-        """Return what the processes (one of them with pid) are doing, field by field as Pgpool-II names them."""
+        """Return the activity of all processes, or of the one with ``pid``, with Pgpool-II's field names."""
         which = ["-a"] if pid is None else ["-P", str(pid)]
         said = await self._call("pcp_proc_info", *which, "-v")
         blocks = [block for block in re.split(r"\n(?=\s*Database)", said) if ":" in block]
         return tuple(_fields(block) for block in blocks)
 
     async def pool_status(self) -> dict[str, str]:
-        """Return the settings in force, by name."""
+        """Return the effective settings, by name."""
         said = await self._call("pcp_pool_status")
         return setting_values(said)
 
@@ -122,16 +137,16 @@ class Pcp:
         return _fields(await self._call("pcp_health_check_stats", "-n", str(number), "-v"))
 
     async def watchdog_info(self) -> WatchdogInfo:
-        """Return what the watchdog says of itself; it must be on."""
+        """Return the watchdog's status. The watchdog must be enabled."""
         cluster, *members = re.split(r"\n(?=Node Name)", await self._call("pcp_watchdog_info", "-v"))
         return WatchdogInfo(_fields(cluster), tuple(map(_fields, members)))
 
     async def reload(self) -> None:
-        """Have the configuration read again."""
+        """Reload the configuration."""
         await self._call("pcp_reload_config")
 
     async def stop(self, mode: str = "fast") -> None:
-        """End Pgpool-II; mode: ``smart``, ``fast`` or ``immediate``."""
+        """Stop Pgpool-II. ``mode`` is ``smart``, ``fast`` or ``immediate``."""
         await self._call("pcp_stop_pgpool", "-m", mode)
 
     async def _call(self, tool: str, *arguments: str, timeout_s: float = CALL_TIMEOUT_S) -> str:
@@ -169,14 +184,14 @@ class Pcp:
 
 
 def setting_values(text: str) -> dict[str, str]:
-    """Return the settings of pcp_pool_status's answer by name; many are empty, and the rest of their line then too."""
+    """Parse the output of pcp_pool_status into settings by name. A value may be empty, as many are."""
     names = re.findall(r"^name[ \t]*:[ \t]*(.*?)[ \t]*$", text, re.MULTILINE)
     values = re.findall(r"^value[ \t]*:[ \t]*(.*?)[ \t]*$", text, re.MULTILINE)
     return dict(zip(names, values, strict=False))
 
 
 def _fields(text: str) -> dict[str, str]:
-    """Return the ``name : value`` lines of a tool's verbose answer."""
+    """Parse the ``name : value`` lines of a tool's verbose output."""
     matches = (_FIELD.match(line) for line in text.splitlines())
     return {match.group(1): match.group(2) for match in matches if match is not None}
 

@@ -1,8 +1,10 @@
-"""Online recovery: the two functions that ``pcp_recovery_node`` has Pgpool-II call on the primary.
+"""The two SQL functions that Pgpool-II calls on the primary for online recovery (``pcp_recovery_node``).
 
-Upstream's extension pgpool_recovery, which PostgreSQL from PyPI lacks, does nothing but run a script. These have its
-signatures and run our command; the addresses go to its standard input, never to a shell. Source: Pgpool-II 4.3.5,
-start_recovery() and sql/pgpool-recovery.
+Upstream provides them in the extension pgpool_recovery, which only runs a script and which PostgreSQL from
+PyPI lacks. These replacements have the same signatures and run Outlast's command. They pass the addresses on
+standard input, never through a shell.
+
+Source: ``start_recovery()`` and sql/pgpool-recovery in Pgpool-II 4.3.5.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What the installed Pgpool-II says against settings, before a lab is made of them."""
+"""Validates settings with the installed Pgpool-II before a lab is created."""
 
 from __future__ import annotations
 
@@ -21,10 +21,11 @@ _FATAL: Final = re.compile(r"FATAL:\s+(?P<words>.*?parameter \"(?P<name>\w+)\".*
 
 
 def refusals(parameters: Mapping[str, object]) -> dict[str, str]:
-    """Return what Pgpool-II says against settings, by name; {} when it takes all, or is missing.
+    """Return the reason for each rejected setting, by name. If Pgpool-II is not installed, only flags are checked.
 
-    It has no option for that, but ``reload`` reads the whole file before it looks for a running Pgpool-II, and stops
-    at the first value that it refuses. Cost: a run of some milliseconds for each refused value, and one more.
+    Pgpool-II has no option to validate a file. However, ``pgpool reload`` parses the file before it looks for
+    a running instance, and stops at the first invalid value. The cost is one run of a few milliseconds for
+    each invalid value, plus one.
     """
     refused_by_name = dict.fromkeys(unknown(parameters), "unknown Pgpool-II setting")
     for name, value in parameters.items():  # Pgpool-II's own error does not name the setting

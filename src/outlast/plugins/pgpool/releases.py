@@ -1,4 +1,4 @@
-"""What differs between releases of Pgpool-II. It skips a setting that it does not know, so each gets its own names."""
+"""Differences between Pgpool-II releases. Each needs its own setting names, because it ignores unknown ones."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from outlast.systems.programs import self_description
 Release = tuple[int, int, int]
 
 OLDEST: Final[Release] = (4, 3, 0)
-"""Debian 12's. Outlast's own settings are written with its names."""
+"""The release in Debian 12. Outlast's own settings use its names."""
 
 _RENAMED: Final[Mapping[str, tuple[Release, str]]] = {
     "socket_dir": ((4, 4, 0), "unix_socket_directories"),
     "delegate_IP": ((4, 4, 0), "delegate_ip"),
     "logdir": ((4, 7, 0), "work_dir"),
 }
-"""By old name: the release that renamed it, and the new name. Source: src/config/pool_config_variables.c."""
+"""Maps an old name to the release that changed it and the new name. Source: src/config/pool_config_variables.c."""
 
 
 def release_of(spec: ClusterSpec) -> Release:
-    """Return the release of a cluster's Pgpool-II; OLDEST when it is not installed."""
+    """Return the release of a cluster's Pgpool-II, or ``OLDEST`` if it is not installed."""
     try:
         return _release(program_of(spec, "pgpool"), spec.image)
     except UnavailableError:
@@ -35,17 +35,17 @@ def release_of(spec: ClusterSpec) -> Release:
 
 
 def renamed(settings: Mapping[str, str], release: Release) -> dict[str, str]:
-    """Return settings of the oldest release under the names that they have in another."""
+    """Translate the names of settings from the oldest release to ``release``."""
     names = {old: new for old, (since, new) in _RENAMED.items() if release >= since}
     return {names.get(name, name): value for name, value in settings.items()}
 
 
 def broken_life_check(spec: ClusterSpec) -> str | None:
-    """Return why the watchdog of a cluster's Pgpool-II would never notice a lost peer, None when it would."""
+    """Return why the watchdog of this Pgpool-II release would never detect a lost peer, or None if it works."""
     if PGPOOL.of(spec).get("wd_lifecheck_method", "heartbeat") != "heartbeat":
         return None
     release = release_of(spec)
-    if not (4, 6, 0) <= release < (4, 6, 3):  # fixed by its commit b249a118c
+    if not (4, 6, 0) <= release < (4, 6, 3):  # fixed upstream in commit b249a118c
         return None
     return (
         f"Pgpool-II {'.'.join(map(str, release))} listens for heartbeats only on the loopback interface, so its "

@@ -1,4 +1,4 @@
-"""Servers behind their Pgpool-II: what they show, and how they and the balancers are started."""
+"""The status of a Pgpool-II cluster, and the startup of its servers, agents and balancers."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ BALANCER_AGENT: Final = "outlast.plugins.pgpool.balancer_agent"
 
 
 class BalancedServers(ReplicationCluster):
-    """Servers behind Pgpool-II, which decides who leads; each balancer's host has a copy of the record."""
+    """Servers behind Pgpool-II, which triggers failovers. Each balancer keeps a copy of the leadership record."""
 
     _config_files = (
         *ReplicationCluster._config_files,
@@ -57,10 +57,10 @@ class BalancedServers(ReplicationCluster):
         """Return a node's backend number."""
         return settings.node_ids(self.spec)[node]
 
-    # looking
+    # status
 
     async def view(self) -> ClusterView:
-        """Return what every node and every balancer shows now."""
+        """Probe all nodes and balancers, and return the state of the cluster."""
         names = self.balancers.names
         ways = list(dict.fromkeys((*names, self.balancers.entrance)))
         view, looks, answers = await asyncio.gather(
@@ -95,7 +95,7 @@ class BalancedServers(ReplicationCluster):
         return attached_nodes(self.balancers.hosts, settings.node_ids(self.spec))
 
     async def _serves(self, way: str) -> bool:
-        """Return whether a query through a published port is answered; while it is not published nobody can ask."""
+        """Return whether a query through a published port succeeds. A port that is not yet published passes."""
         return self.published(way) is None or await answers_query(self, [(way, self.spec.database)])
 
     async def _backend(self, node: str) -> NodeInfo | None:
@@ -105,7 +105,7 @@ class BalancedServers(ReplicationCluster):
     def _balancing(
         self, balancer: str, nodes: list[NodeView], primary: str | None, backends: tuple[NodeInfo, ...] | None
     ) -> str:
-        """Say what a balancer lacks; "" when it leads to every node and takes the primary for it."""
+        """Return why a balancer is not healthy, or "" if it has every node attached and knows the right primary."""
         if backends is None:
             return f"{balancer} is not responding"
         statuses = {backend.address: backend.status for backend in backends}
@@ -118,7 +118,7 @@ class BalancedServers(ReplicationCluster):
         return ""
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the way through the balancer, or the virtual address of several; it routes writes and reads itself."""
+        """Return the routes for writes and reads. They are the same, because Pgpool-II routes each query itself."""
         hosts = [(self.spec.virtual_address() or self.balancers.hosts[0].address, settings.MAIN_PORT)]
         return tuple(
             RouteView(
@@ -140,7 +140,7 @@ class BalancedServers(ReplicationCluster):
         return {"postgresql": server.log_file(folder), "agent": folder / agent.LOG}
 
     def say(self, message: str) -> None:
-        """Write what was done by hand beside what the first balancer's failover commands did."""
+        """Append a timestamped message to the first balancer's failover log."""
         with (self.balancers.hosts[0].folder / command.LOG).open("a") as file:
             file.write(f"{timestamp()} {message}\n")
 
@@ -151,11 +151,11 @@ class BalancedServers(ReplicationCluster):
         return settings.uses_watchdog(self.spec) or settings.lease_s(self.spec) > 0
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return what process_ids can find on a node or on a balancer."""
+        """Return the process names that ``process_ids`` accepts for a node or a balancer."""
         return (PROCESS, rest.PROCESS) if node in self.balancers.names else (POSTGRES,)
 
     async def start_node(self, node: str) -> None:
-        """Start what belongs on a host: Pgpool-II, or an agent and a server, which leads only if the record says so."""
+        """Start Pgpool-II on a balancer, or the agent and the server, in its recorded role, on a database node."""
         if node in self.balancers.names:
             await self._start_balancer(self.lab.hosts[node])
             return
@@ -163,7 +163,8 @@ class BalancedServers(ReplicationCluster):
             return
         await self.start_agent(node)
         if "failover_command" in PGPOOL.of(self.spec):
-            # Somebody else's command moves the primary and keeps no record: a server starts as its files say.
+            # A custom failover command does not update the record, so the server starts in the role that its
+            # data directory has.
             if not await self.server_pids(node):
                 await self.server_config(node).server.start(START_TIMEOUT_S)
             await self._attach_again(node)
@@ -173,14 +174,15 @@ class BalancedServers(ReplicationCluster):
             if node == record.primary:
                 await self.resume(node)
         if node != record.primary:
-            # Without the lock, which the failover command needs: as a standby it harms nobody.
+            # Do not hold the lock here, because the failover command needs it. Starting a standby is safe
+            # without it.
             await self.bring_back(node)
             if await self._streams(node, record.primary):
                 await self._wait_for_again(node)
         await self._attach_again(node)
 
     async def _wait_for_again(self, node: str) -> None:
-        """Make a node that is back a synchronous standby again: the operator action ``sync_standbys``."""
+        """Make a recovered node a synchronous standby again. This is the operator action ``sync_standbys``."""
         if not operator_log.allows(self.lab.folder, "sync_standbys"):
             return
         before = self.leadership.read().waits_for
@@ -191,24 +193,25 @@ class BalancedServers(ReplicationCluster):
             operator_log.record(self.lab.folder, "sync_standbys", record.primary, detail)
 
     async def _attach_again(self, node: str) -> None:
-        """Attach a node that Pgpool-II has detached: the operator action ``attach``."""
+        """Attach a node that Pgpool-II has detached. This is the operator action ``attach``."""
         if operator_log.allows(self.lab.folder, "attach", node):
             await self._attach(node)
 
     async def _start_balancer(self, host: Host) -> None:
         process, address = self.balancers.process(host), self.spec.virtual_address()
         if address and await _runs(host, agent.PROCESS) and not await process.pids():
-            # A leader that was killed has left the virtual address here, where it competes with its successor's.
+            # A killed watchdog leader leaves the virtual IP on its host, where it conflicts with the new
+            # leader's.
             argv = ["sh", settings.COMMAND, "address-down", address]
             await host.run(Program("sh", argv, command.LOG), timeout_s=ATTACH_TIMEOUT_S)
         if self._balancers_have_agents:
             await self.start_agent(host.name)
         if rest.unavailable() is None:
-            await rest.start(host)  # first: it takes a second to import what it needs
+            await rest.start(host)  # first, because its imports take a second
         await process.start()
 
     async def _attach(self, node: str) -> None:
-        """Have the balancers lead to a node again, once that follows; one whose primary is not there yet is left."""
+        """Attach a detached node once it is healthy. If it does not become healthy in time, it stays detached."""
         backend = await self._backend(node)
         if backend is None or backend.attached:
             return
@@ -228,8 +231,10 @@ class BalancedServers(ReplicationCluster):
             self.say(f"{node} remains detached: {error.message}")
 
     async def _until_attached(self, node: str) -> None:
-        """Wait until Pgpool-II leads clients to a node: it says yes to an attach before it does it, and then
-        replaces the processes that answer clients.
+        """Wait until a node is attached and Pgpool-II serves queries again.
+
+        Pgpool-II acknowledges an attach before performing it, and then restarts the processes that serve
+        clients.
         """
 
         async def unmet() -> str:
@@ -245,7 +250,7 @@ class BalancedServers(ReplicationCluster):
         await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to attach {node}")
 
     async def start_agent(self, member: str) -> None:
-        """Start the agent of a node or a balancer where it does not run."""
+        """Start the agent of a node or a balancer, unless it is already running."""
         host = self.lab.hosts[member]
         module = BALANCER_AGENT if member in self.balancers.names else NODE_AGENT
         if not await _runs(host, agent.PROCESS):
@@ -254,7 +259,7 @@ class BalancedServers(ReplicationCluster):
             )
 
     async def write_files(self) -> None:
-        """Write what the balancers, the commands and the agents read, as the spec is now."""
+        """Write the configuration files of the balancers, the commands and the agents for the current spec."""
         spec = self.spec
         for node in spec.nodes:
             config = self.server_config(node.name)
@@ -277,7 +282,7 @@ class BalancedServers(ReplicationCluster):
             (host.folder / command.LOG).parent.mkdir(exist_ok=True)
 
     def _orders(self, host: Host) -> dict[str, object]:
-        """Return what the commands and the agent of a host know of the cluster."""
+        """Return the contents of ``orders.CONFIG``, which describes the cluster to a host's commands and agent."""
         spec = self.spec
         return {
             "address": host.address,

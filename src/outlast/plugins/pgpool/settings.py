@@ -1,4 +1,4 @@
-"""What Pgpool-II is told. Source: Pgpool-II 4.3 manual, "Server Configuration"."""
+"""Builds Pgpool-II's configuration. Source: Pgpool-II 4.3 manual, "Server Configuration"."""
 
 from __future__ import annotations
 
@@ -28,15 +28,15 @@ WATCHDOG_PORT: Final = 9000
 HEARTBEAT_PORT: Final = 9694
 PCP_USER: Final = "pcpadmin"
 AGENT_USER: Final = "agent"
-"""Not a role of PostgreSQL: its password is the word by which a node's agent knows the balancer."""
+"""Not a PostgreSQL role. Its password is the token that authenticates requests to the agents."""
 
 MARGIN_S: Final = 5.0
 CONF: Final = "pgpool.conf"
 ALONE_CONF: Final = "alone.conf"
-"""The same without the watchdog, for the REST API's watchdog/stop."""
+"""A copy of pgpool.conf with the watchdog disabled, for the REST API's ``watchdog/stop``."""
 
 COMMAND: Final = "command.sh"
-"""A shell script that runs our commands, since strings of pgpool.conf cannot hold every path."""
+"""A shell script that runs Outlast's commands. It exists because not every path can be quoted in pgpool.conf."""
 
 HBA: Final = "pool_hba.conf"
 PCP_CONF: Final = "pcp.conf"
@@ -45,22 +45,31 @@ PCP_PASSFILE: Final = "pcppass"
 LOG: Final = "log/pgpool.log"
 SERVICE: Final = "pgpool"
 PROMOTE_ONLY: Final = "promote-only"
-"""A word for ``pgpool.failover_command``: promote the new main node and fence nobody, as a first script of one's own
-would. For showing what that costs: docs/concepts/track-record.md."""
+"""A special value of ``pgpool.failover_command`` that promotes the new main node without fencing.
+
+It imitates a naive failover script, to demonstrate the consequences. See docs/concepts/track-record.md.
+"""
 
 LEASE: Final = "primary_lease"
-"""A setting of our own among ``pgpool``: seconds for which a primary may run without a word from the balancers."""
+"""Outlast's own setting in the ``pgpool`` section: the seconds that a primary may run without a lease renewal."""
 
 HEARTBEATS: Final[Mapping[str, Mapping[str, str]]] = {
     "default": {"wd_heartbeat_keepalive": "2", "wd_heartbeat_deadtime": "30"},
     "fast": {"wd_heartbeat_keepalive": "1", "wd_heartbeat_deadtime": "4"},
 }
-"""Seconds between the watchdog's heartbeats, and without one until a peer is lost; "default" is Pgpool-II's own."""
+"""The watchdog's heartbeat interval and dead time in seconds, by profile. ``default`` has Pgpool-II's defaults."""
 
 
 @dataclass(frozen=True, slots=True)
 class HealthCheckPace:
-    """Health checks: every period_s, given up after timeout_s and tried retries times more, delay_s apart."""
+    """The timing of health checks.
+
+    Attributes:
+        period_s: The interval between checks.
+        timeout_s: The timeout of one attempt.
+        retries: The number of further attempts after a failure.
+        delay_s: The pause between attempts.
+    """
 
     period_s: int
     timeout_s: int
@@ -72,36 +81,39 @@ PACES: Final[Mapping[str, HealthCheckPace]] = {
     "default": HealthCheckPace(5, 4, 2, 1),
     "fast": HealthCheckPace(1, 2, 1, 1),
 }
-"""Pgpool-II's own default is not to check at all, and then nothing fails over; these are what its examples use, and
-the fastest that whole seconds allow."""
+"""The health checks of each profile.
+
+By default, Pgpool-II runs no health checks and therefore never fails over. ``default`` has the values of its
+examples, and ``fast`` has the shortest that settings in whole seconds allow.
+"""
 
 
 def balancers(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
-    """Return the Pgpool-II of a cluster; several form a watchdog."""
+    """Return a cluster's Pgpool-II instances. If there are several, they form a watchdog."""
     return tuple(service for service in spec.services if service.kind == SERVICE)
 
 
 def own_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return those of the person's settings that go into pgpool.conf as they are."""
+    """Return the user's settings that are copied to pgpool.conf unchanged."""
     return {
         name: text(value) for name, value in PGPOOL.of(spec).items() if name not in (LEASE, "delegate_ip")
     }
 
 
 def lease_s(spec: ClusterSpec) -> int:
-    """Return the length of the primary's lease in seconds, 0 where it needs none. Raises ValueError."""
+    """Return the duration of the primary's lease, or 0 if there is none. Raises ValueError if it is not an integer."""
     return int(str(PGPOOL.of(spec).get(LEASE, 0)))
 
 
 def uses_watchdog(spec: ClusterSpec) -> bool:
-    """Return whether the balancers form a watchdog: several do, and one cannot."""
+    """Return whether the balancers form a watchdog, which they do if there is more than one."""
     return len(balancers(spec)) > 1
 
 
 def unknown(names: Iterable[str]) -> tuple[str, ...]:
-    """Return which settings the installed Pgpool-II does not know, () when it knows all, or is missing.
+    """Return the setting names that the installed Pgpool-II does not know, or () if it is not installed.
 
-    Pgpool-II itself leaves a name out that it does not know. Its program holds each of its names as a word.
+    Pgpool-II silently ignores unknown names, so this searches its binary for each name as a C string.
     """
     asked = tuple(names)
     if not asked or missing(SERVICE):
@@ -109,14 +121,14 @@ def unknown(names: Iterable[str]) -> tuple[str, ...]:
     binary = Path(program(SERVICE)).read_bytes()
 
     def known(name: str) -> bool:
-        ways = (name, name.rstrip("0123456789"))  # health_check_period0 is that of backend 0
+        ways = (name, name.rstrip("0123456789"))  # a numeric suffix selects a backend: health_check_period0
         return any(b"\0%s\0" % parameter.encode() in binary for parameter in ways)
 
     return tuple(name for name in asked if not known(name))
 
 
 def pace(spec: ClusterSpec) -> HealthCheckPace:
-    """Return the health checks of a cluster: the person's own settings over the profile's."""
+    """Return a cluster's health check timing. User settings override the profile."""
     own = PACES[spec.profile]
 
     def given(name: str, default: int) -> int:
@@ -131,7 +143,7 @@ def pace(spec: ClusterSpec) -> HealthCheckPace:
 
 
 def health_checks(spec: ClusterSpec) -> dict[str, int]:
-    """Return the health checks of a cluster as settings of pgpool.conf."""
+    """Return a cluster's health check timing as pgpool.conf settings."""
     checks = pace(spec)
     return {
         "health_check_period": checks.period_s,
@@ -143,7 +155,7 @@ def health_checks(spec: ClusterSpec) -> dict[str, int]:
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return what the health checks promise: a check begins, fails as often as it may, and a standby is promoted."""
+    """Return the expected downtime: one health check period, all of a check's attempts, the lease and a margin."""
     checks = pace(spec)
     seen_s = checks.period_s + (checks.retries + 1) * checks.timeout_s + checks.retries * checks.delay_s
     lease = f"{LEASE} {lease_s(spec)} s + " if lease_s(spec) else ""
@@ -155,7 +167,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def node_ids(spec: ClusterSpec) -> dict[str, int]:
-    """Return the nodes' backend numbers by name: those they were given, and the next ones for the others."""
+    """Return each node's backend number. Nodes without a ``node_id`` tag are numbered after the highest tag."""
     numbers = {
         node.name: int(node.tags["node_id"]) for node in spec.nodes if _is_number(node.tags.get("node_id"))
     }
@@ -168,7 +180,7 @@ def node_ids(spec: ClusterSpec) -> dict[str, int]:
 
 
 def renumbered(spec: ClusterSpec, gone: int) -> ClusterSpec:
-    """Return a cluster that backend number gone has left: nodes with a number of their own after it move up by one."""
+    """Return the spec after backend number ``gone`` is removed: each higher ``node_id`` tag decreases by one."""
 
     def moved(node: NodeSpec) -> NodeSpec:
         number = node.tags.get("node_id")
@@ -184,7 +196,7 @@ def _is_number(value: object) -> TypeGuard[int]:
 
 
 def parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return the settings that also make sense outside a lab, without the person's own."""
+    """Return Outlast's settings that also apply outside a lab. They do not include the user's settings."""
     lines: dict[str, str] = {
         "backend_clustering_mode": "streaming_replication",
         "listen_addresses": "*",
@@ -230,11 +242,12 @@ def parameters(spec: ClusterSpec) -> dict[str, str]:
 
 
 def _watchdog(spec: ClusterSpec, balancer: ServiceSpec) -> dict[str, str]:
-    """Return a balancer's settings of the watchdog; the first balancer wins an election."""
+    """Return a balancer's watchdog settings. The first balancer has the highest election priority."""
     members = balancers(spec)
     lines = {
         "wd_priority": str(len(members) - members.index(balancer)),
-        # The life check begins after ten of these: with the default of 10 a new lab would be unguarded for 100 s.
+        # The life check starts after ten intervals. With the default of 10 s, a new lab would be unprotected
+        # for 100 s.
         "wd_interval": "1",
         **HEARTBEATS[spec.profile],
         "wd_lifecheck_user": SUPERUSER,  # for wd_lifecheck_method = query
@@ -257,7 +270,7 @@ def _watchdog(spec: ClusterSpec, balancer: ServiceSpec) -> dict[str, str]:
 
 
 def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> str:
-    """Return a balancer's pgpool.conf, the person's own settings last. Paths are below its host's folder."""
+    """Return a balancer's pgpool.conf. User settings override Outlast's. Paths are relative to the host directory."""
     command = f"sh {COMMAND}"
     ours = {
         **parameters(spec),
@@ -266,7 +279,7 @@ def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> 
         "recovery_user": SUPERUSER,
         "recovery_1st_stage_command": COMMAND,
         **{f"backend_data_directory{number}": "data" for number in node_ids(spec).values()},
-        "logging_collector": "on",  # only the collector can begin a new file
+        "logging_collector": "on",  # required for log rotation
         "log_directory": str(Path(LOG).parent),
         "log_filename": Path(LOG).name,
         "log_rotation_age": "0",
@@ -278,25 +291,26 @@ def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> 
         lines["failover_command"] = f"{command} promote %d %m %P"
         lines["follow_primary_command"] = text(PGPOOL.of(spec).get("follow_primary_command", ""))
     if uses_watchdog(spec) and not watchdog:
-        lines |= {"failover_command": "", "follow_primary_command": ""}  # it would decide without the others
+        lines |= {"failover_command": "", "follow_primary_command": ""}  # never fail over without the peers
     return conf_text(lines)
 
 
 def conf_text(lines: Mapping[str, str]) -> str:
-    """Return settings as pgpool.conf has them."""
+    """Format settings as the text of pgpool.conf."""
     return "".join(f"{name} = {quote(value)}\n" for name, value in lines.items())
 
 
 def command_script(folder: Path, *words: str) -> str:
-    """Return a script that runs our command on the host of a folder, with words before its own arguments."""
+    """Return a script that runs ``command.py`` for a host's directory, with ``words`` before its own arguments."""
     argv = (sys.executable, "-m", "outlast.plugins.pgpool.command", str(folder), *words)
     return f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n'
 
 
 def files(spec: ClusterSpec, balancer: ServiceSpec, passwords: Credentials) -> dict[str, str]:
-    """Return the files of a balancer by name; all of them are for their owner alone.
+    """Return a balancer's configuration files, by name. They must be readable only by their owner.
 
-    pool_passwd holds passwords as they are, because Pgpool-II logs in to the servers by SCRAM in its clients' names.
+    pool_passwd holds plaintext passwords, because Pgpool-II needs them for SCRAM authentication to the
+    servers on behalf of its clients.
     """
     users = (SUPERUSER, spec.user)
     pcp = passwords.password(PCP_USER)

@@ -1,4 +1,4 @@
-"""Brings up servers that stream, and one or several Pgpool-II before them."""
+"""Deploys streaming replication servers with one or more Pgpool-II instances in front of them."""
 
 from __future__ import annotations
 
@@ -76,16 +76,16 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         }
 
     def program_defaults(self) -> ProgramDefaults:
-        """Its servers are those of plain streaming replication."""
+        """Return the same defaults as for plain streaming replication, whose servers this system uses."""
         return StreamingSystem().program_defaults()
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why ``spec`` is invalid on any machine, or None if it is valid."""
         if not settings.balancers(spec):
             return "a pgpool cluster requires a service with kind: pgpool"
         if not spec.image and "pgpool" not in spec.bin:
             own = settings.own_parameters(spec)
-            own.pop("use_watchdog", None)  # alone it is incomplete
+            own.pop("use_watchdog", None)  # invalid without the other watchdog settings
             for name, reason in refusals(own).items():
                 return f"pgpool.{name}: {reason}"
         if spec.watchdog:
@@ -96,12 +96,12 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         return _illegal_watchdog(spec) or _illegal_lease(spec) or refused_parameters(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can. Pgpool-II itself may be missing."""
+        """Return why this machine cannot run ``spec``, or None if it can. Pgpool-II itself is optional."""
         broken = broken_life_check(spec) if settings.uses_watchdog(spec) else None
         return self.illegal(spec) or broken or StreamingSystem().unavailable_reason(spec)
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> ReplicationCluster:
-        """Return the cluster that runs in a lab that was deployed before."""
+        """Return the cluster of an existing lab. It is a plain streaming cluster if Pgpool-II was skipped."""
         passwords = credentials.load(lab.folder)
         balancers = settings.balancers(spec)
         if not balancers or (lab.hosts and balancers[0].name not in lab.hosts):
@@ -109,12 +109,12 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         return PgpoolCluster(lab, spec, passwords)
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Return the balancers for a target of the watchdog."""
+        """Return the balancers if ``target`` refers to a watchdog member and the cluster has a watchdog."""
         has_target = target in self.target_needs and spec.virtual_address()
         return tuple(balancer.name for balancer in settings.balancers(spec)) if has_target else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return what is published, by name: the port on the member's own host."""
+        """Return the ports to publish, by name. Each value is the port on the member's own host."""
         ports = dict(StreamingSystem().ports(spec))
         for balancer in settings.balancers(spec):
             ports |= {balancer.name: settings.MAIN_PORT, f"{balancer.name}/pcp": settings.PCP_PORT}
@@ -122,7 +122,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         return {**ports, entrance(spec): settings.MAIN_PORT}
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> ReplicationCluster:
-        """Put the servers on a fresh lab, start Pgpool-II, and return once writes go through it."""
+        """Deploy the servers in a new lab, start Pgpool-II, and return once it accepts writes."""
         passwords = credentials.generate(
             lab.folder, (*users(spec), settings.PCP_USER, settings.AGENT_USER, rest.REST_USER)
         )
@@ -161,7 +161,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         return cluster
 
     async def complete(self, cluster: ReplicationCluster, progress: Progress) -> None:
-        """Wait until every standby streams, Pgpool-II leads to all of them, and its watchdog is on guard."""
+        """Wait until every standby is streaming and attached, and the watchdog and the REST API are ready."""
         await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
         if isinstance(cluster, PgpoolCluster) and rest.unavailable() is None:
             for host in cluster.balancers.hosts:
@@ -169,7 +169,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
                 await wait_for_with_logs(unmet, REST_TIMEOUT_S, "the REST API to start", cluster, [host.name])
 
     async def reported_versions(self, cluster: ReplicationCluster) -> Mapping[str, str]:
-        """Add the version of Pgpool-II."""
+        """Return the versions of the cluster's programs, including Pgpool-II."""
         own = await printed_version("Pgpool-II", cluster.spec, "pgpool")
         return {**await super().reported_versions(cluster), **own}
 
@@ -201,7 +201,7 @@ def _illegal_lease(spec: ClusterSpec) -> str | None:
 
 
 async def _set_up_recovery(cluster: PgpoolCluster) -> None:
-    """Create the functions of online recovery, unless the person brings a script and the extension."""
+    """Create the online recovery functions, unless the user supplies a recovery script and so also the extension."""
     if "recovery_1st_stage_command" not in PGPOOL.of(cluster.spec):
         primary = cluster.spec.primary().name
         connection = await cluster.connect(
@@ -212,7 +212,7 @@ async def _set_up_recovery(cluster: PgpoolCluster) -> None:
 
 
 async def _rest_missing(lab: Lab, host: Host) -> str:
-    """Return "" once a balancer's REST API answers: without a token, by refusing."""
+    """Return why a balancer's REST API is not ready, or "" once it rejects an unauthenticated request."""
     try:
         answer = await http.request(
             http.Secured(lab),
@@ -227,7 +227,7 @@ async def _rest_missing(lab: Lab, host: Host) -> str:
 
 
 class PgpoolService(SystemService):
-    """A Pgpool-II."""
+    """A Pgpool-II instance."""
 
     kind = "pgpool"
     role = Role.BALANCER

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def _virtual_address(spec: ClusterSpec) -> str | None:
-    from outlast.plugins.pgpool.section import delegate_ip  # here: it imports pydantic
+    from outlast.plugins.pgpool.section import delegate_ip  # lazy: it imports pydantic
 
     return delegate_ip(spec)
 

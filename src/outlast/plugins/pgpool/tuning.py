@@ -10,7 +10,10 @@ from outlast.systems.tuning import Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """A stall must last into the last retry of a health check."""
+    """Return the longest stall that is always tolerated and the longest that may be, in seconds.
+
+    To cause a failover, a stall must last until the final retry of a health check.
+    """
     checks = settings.pace(spec)
     retries_s = checks.retries * (checks.timeout_s + checks.delay_s)
     return retries_s, checks.period_s + retries_s + checks.timeout_s

@@ -1,4 +1,4 @@
-"""What Pgpool-II's watchdog needs of ``ip``, ``arping`` and ``ping``, which a machine need not have."""
+"""Replacements for ``ip``, ``arping`` and ``ping``, which Pgpool-II's watchdog needs and a machine may lack."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from outlast.net.rtnetlink import RtNetlink
 DEVICE: Final = "eth0"
 PING_TIMEOUT_S: Final = 1.0
 _ARP: Final = 0x0806
-_REQUEST: Final = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)  # Ethernet, IPv4, their lengths, a request
+_REQUEST: Final = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)  # Ethernet, IPv4, address lengths, request
 
 
 def hold(address: str, *, held: bool) -> None:
-    """Add an address to this host or remove it, unless that is so already. Raises OSError."""
+    """Add an address to this host if ``held`` is true, or else remove it. This is idempotent. Raises OSError."""
     with RtNetlink() as route:
         change = route.add_address if held else route.remove_address
         try:
@@ -30,7 +30,7 @@ def hold(address: str, *, held: bool) -> None:
 
 
 def announce(address: str) -> None:
-    """Tell all neighbours that this host has an address. Raises OSError. Source: RFC 5227, "ARP Announcement"."""
+    """Broadcast a gratuitous ARP for an address. Raises OSError. Source: RFC 5227, "ARP Announcement"."""
     packed = IPv4Address(address).packed
     with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as wire:
         wire.bind((DEVICE, _ARP))
@@ -39,9 +39,10 @@ def announce(address: str) -> None:
 
 
 def ping(address: str) -> str:
-    """Return the round trip to an address as the last line of ping(8) has it. Raises OSError when it is silent.
+    """Return the round-trip time to an address, formatted like the last line of ping(8).
 
-    It tries TCP, which needs no privilege: a host that refuses the connection has answered.
+    The probe uses TCP, which needs no privileges. A refused connection counts as a response. Raises OSError
+    if the host does not respond.
     """
     start = time.monotonic()
     with contextlib.suppress(ConnectionRefusedError):
