@@ -3,8 +3,8 @@
 A final read with read_committed gives the contents of each partition, and every send and poll is compared
 with it. The last partition holds the copies. The cost is O(n log n) in the number of messages.
 
-Source: the anomalies are those of jepsen.tests.kafka. (``kafka.py`` finds them in Jepsen's own histories,
-which have no final read.) Torn transactions are described in jepsen.io/analyses/bufstream-0.1.0.
+Source: the anomalies are those of jepsen.tests.kafka. ``checkers/logs/kafka.py`` finds them in Jepsen's own
+histories, which have no final read. Torn transactions are described in jepsen.io/analyses/bufstream-0.1.0.
 """
 
 from __future__ import annotations

@@ -77,7 +77,7 @@ class RepmgrMember:
             return "the process is still running" if await self.daemon_pids() else ""
 
         if pids := await self.daemon_pids():
-            await self.server.host.signal(signal.SIGKILL, pids=pids)  # SIGTERM can hang on its primary
+            await self.server.host.signal(signal.SIGKILL, pids=pids)  # on SIGTERM it waits for its primary
             await wait_for(runs, START_TIMEOUT_S, f"{DAEMON} on {self.server.host.name} to exit")
         if await self.server.pids():
             await self.server.stop(START_TIMEOUT_S, mode)

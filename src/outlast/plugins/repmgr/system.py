@@ -57,7 +57,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return self.illegal(spec)
 
     def server_build(self, spec: sdk.ClusterSpec) -> str:
-        """Return the name of the build that provides the server. A repmgr build includes its own PostgreSQL."""
+        """Return the name of the build that selects the server. A repmgr build is part of a PostgreSQL installation."""
         return "repmgr" if "repmgr" in spec.bin else super().server_build(spec)
 
     def ports(self, spec: sdk.ClusterSpec) -> Mapping[str, int]:

@@ -47,7 +47,8 @@ async def failover(
 
     Args:
         target: The standby to promote. The default is the one with the highest priority, which first fetches
-            any WAL that it lacks from the most advanced standby.
+            any WAL that it lacks from the most advanced standby. If that fails, the candidate with the most
+            WAL is promoted.
         comes_back: Whether to restart the old primary as a standby at once, if its host is powered on.
         seen: The record on which the caller based its decision. If the record has changed since, this
             function only returns the current primary.

@@ -38,7 +38,7 @@ class LogWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Limit the partitions to the number of ordinary clients, so that pinned clients share theirs.
+        """Keep pinned clients on partitions that the clients that follow the leader also write to.
 
         A partition with only a pinned client would look unavailable whenever another node is its leader.
         """
