@@ -112,10 +112,7 @@ async def read_etcd_log(config: WorkerConfig) -> Contents:
     try:
         values: list[int] = []
         revisions: list[int] = []
-        first, end = (
-            f"{config.target}/".encode(),
-            f"{config.target}0".encode(),
-        )  # "0" is the character after "/"
+        first, end = f"{config.target}/".encode(), f"{config.target}0".encode()  # "0" follows "/"
         revision = 0
         while True:
             wanted = {"key": _code(first), "range_end": _code(end), "limit": PAGE, "revision": revision}

@@ -81,9 +81,7 @@ async def programs(spec: ClusterSpec, host: Host, install: PostgresInstall) -> s
             link = folder / program.name
             if program.name not in OURS and not link.is_symlink():
                 link.symlink_to(program)
-        for name, script in sorted(
-            OURS.items(), reverse=True
-        ):  # pg_ctl last: it marks the directory as complete
+        for name, script in sorted(OURS.items(), reverse=True):  # pg_ctl last: it marks completion
             await host.put(f"{FOLDER}/{name}", (script % _quoted(str(install.bin_dir))).encode(), 0o755)
     return str(folder)
 

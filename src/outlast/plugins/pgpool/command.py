@@ -126,9 +126,7 @@ class Commands:
         ranks, target = dict(old.successors), ""
         try:
             if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
-                target = self._nodes[
-                    new_main
-                ].name  # a live primary suggests pcp_promote_node, whose target is new_main
+                target = self._nodes[new_main].name  # probably the target of pcp_promote_node
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
             say(f"{old.name} could not be fenced: {error}; Pgpool-II no longer routes clients to it")

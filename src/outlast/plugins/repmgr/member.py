@@ -87,9 +87,7 @@ class RepmgrMember:
 
         Try a rewind first, and clone if that fails. Return whether it was cloned.
         """
-        await self.stop(
-            "immediate"
-        )  # a fast shutdown would acknowledge commits that still wait for a standby
+        await self.stop("immediate")  # a fast shutdown would acknowledge unreplicated commits
         (self.server.data / "postmaster.pid").unlink(missing_ok=True)
         await self._wait_until_registered(primary)
         # Before PostgreSQL 16, pg_rewind sees a promotion only after the next checkpoint.
