@@ -8,7 +8,7 @@ import pytest
 from aiokafka.record import default_records
 from aiokafka.record import memory_records as records
 
-from outlast.plugins.kafka import wire
+from outlast.plugins.kafka import group_wire, wire
 from outlast.workloads.protocol_client import addresses_of
 
 
@@ -64,3 +64,12 @@ def test_what_is_no_address_is_named(text: str) -> None:
 
 def test_addresses_are_read_in_order_with_ipv6_in_brackets() -> None:
     assert addresses_of("a:1, [::1]:2") == [("a", 1), ("::1", 2)]
+
+
+def test_an_error_on_one_partition_does_not_shift_the_rest_of_an_offset_fetch_response() -> None:
+    partitions = [(0, -1, 3), (1, 42, 0)]
+    response = struct.pack(">iih1si", 0, 1, 1, b"t", len(partitions))
+    for partition, offset, error in partitions:
+        response += struct.pack(">iqihh", partition, offset, -1, 0, error)
+    response += struct.pack(">h", 0)
+    assert group_wire.read_offsets(response) == (3, {0: -1, 1: 42})

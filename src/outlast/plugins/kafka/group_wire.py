@@ -174,6 +174,7 @@ def read_offsets(data: bytes) -> tuple[int, dict[int, int]]:
             partition, offset = reader.i32(), reader.i64()
             reader.i32()
             reader.text()
-            errors = errors or reader.i16()
+            partition_error = reader.i16()
+            errors = errors or partition_error
             offsets[partition] = offset
     return reader.i16() or errors, offsets
