@@ -60,7 +60,10 @@ async def open_connection(dsn: str, *, autocommit: bool = False, **params: Any) 
 
 
 async def _adjust(connection: Connection) -> None:
-    """Send nothing to a server with the usual settings. PgBouncer keeps both settings for each client."""
+    """Select the ISO DateStyle and the server's encoding. A server with the usual settings gets no statement.
+
+    This also works through PgBouncer, which tracks both settings for each client.
+    """
     encoding = _reported(connection, b"server_encoding")
     if not (_reported(connection, b"DateStyle") or "ISO").startswith("ISO"):
         await connection.execute("SET DateStyle = ISO")  # psycopg parses timestamps in no other style

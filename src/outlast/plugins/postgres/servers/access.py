@@ -1,4 +1,4 @@
-"""The roles that every server of a lab has, and the rules by which they log in."""
+"""The roles that exist on every server in a lab, and their authentication rules."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ REPLICATOR: Final = "replicator"
 
 
 def own_rules(subnet: str) -> list[str]:
-    """Return the lines of pg_hba.conf that a lab's servers have after a person's: passwords for all of the lab."""
+    """Return the pg_hba.conf lines that follow the user's own. They allow password logins from the entire lab."""
     return [
         "local all all scram-sha-256",
         "local replication all scram-sha-256",

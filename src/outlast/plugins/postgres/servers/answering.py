@@ -1,4 +1,4 @@
-"""Whether clients are served: a balancer that accepts connections and refuses every client serves nobody."""
+"""Health check for routes. It runs a query, because a proxy can accept connections and still reject every client."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ QUERY_TIMEOUT_S: Final = 2.0
 
 
 async def answers_query(cluster: Cluster, ways: Iterable[tuple[str, str]]) -> bool:
-    """Return whether a query of the cluster's user is answered through a balancer: only then is it healthy.
+    """Return whether a query as the application's user succeeds through a proxy.
 
-    ways: (name of a published port, database), tried in turn until one answers; each within QUERY_TIMEOUT_S.
+    Args:
+        ways: Pairs of a published port's name and a database. They are tried in order until one succeeds, and
+            each attempt is limited to about ``QUERY_TIMEOUT_S``.
     """
     user = cluster.spec.user
     for name, database in ways:

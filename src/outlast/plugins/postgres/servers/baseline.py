@@ -1,7 +1,7 @@
-"""The state of a PostgreSQL cluster when it came up, and the way back to it for a lab that is used again.
+"""Records the state of a newly started PostgreSQL cluster, and restores it so that the lab can be reused.
 
-Only new objects in the application's database are removed. Any other difference is reported and not repaired: a fresh
-lab is the one repair that is always right.
+Restoring only drops new objects in the application's database. Any other difference is reported instead of
+repaired, because creating a new lab is the only repair that is always correct.
 """
 
 from __future__ import annotations
@@ -75,8 +75,8 @@ _ROW_QUERIES: Final = f"""
 SELECT format($$SELECT 'tables', (%s, count(*), sum(hashtext(ROW(entry.*)::text)))::text FROM %s AS entry$$,
               oid, oid::regclass) {_FROM_TABLES}
 """
-# The settings that are left out follow a node's role, so a failover changes them, or are the paths of files whose
-# rules are compared instead.
+# The excluded settings either depend on the node's role, so that a failover changes them, or are the paths of
+# authentication files. The rules of pg_hba.conf are compared instead of its path.
 _SETTINGS: Final = f"""
 SELECT 'the setting ' || name, setting FROM pg_file_settings
 WHERE (applied OR error IS NOT NULL) AND name
@@ -89,7 +89,12 @@ UNION ALL SELECT 'paused replay', '' WHERE {REPLAY_PAUSED}
 
 @dataclass(frozen=True, slots=True)
 class Baseline:
-    """What a cluster was when it came up. objects: each by its type and name. facts: what must not change."""
+    """The state of a cluster right after it started.
+
+    Attributes:
+        objects: The type and name of each object in the application's database.
+        facts: The settings and contents that must not change, keyed by where they were read.
+    """
 
     spec: ClusterSpec
     primary: str
@@ -109,9 +114,13 @@ async def take_baseline(cluster: Cluster) -> Baseline:
 
 
 async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool) -> None:
-    """Drop what was created since the baseline, and check that the cluster is healthy and as it was then.
+    """Drop the objects created since the baseline, and check that the cluster is healthy and otherwise unchanged.
 
-    Raises ClusterError with the first difference. same_primary: whether another primary is a difference.
+    Args:
+        same_primary: Whether a change of primary counts as a difference.
+
+    Raises:
+        ClusterError: Describes the first difference.
     """
     if cluster.spec != baseline.spec:
         raise ClusterError("the cluster's nodes or settings were changed")
@@ -155,7 +164,7 @@ async def _rows(cluster: Cluster, node: str, query: str) -> Rows:
 
 @contextlib.asynccontextmanager
 async def _connected(cluster: Cluster, node: str) -> AsyncIterator[Connection]:
-    """Yield a connection to the application's database. Raises ClusterError for whatever goes wrong on it."""
+    """Yield a connection to the application's database. Any error on it is raised as ClusterError."""
     if not isinstance(cluster, HasServers):
         raise ClusterError("cannot reset the data: the cluster has no PostgreSQL servers")
     try:

@@ -1,7 +1,7 @@
-"""The data that a cluster starts from: copies of one seed, and the roles that its first primary gets.
+"""Creates a cluster's initial data directories from a seed, and creates the roles on its first primary.
 
-All servers start from copies of one stopped server, so a standby can follow the primary from its first byte and
-needs no base backup.
+All servers start from copies of one stopped server's data directory, so the standbys can stream from the
+primary without a base backup.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from outlast.systems.credentials import _ONLY_OWN_CLIENTS, Credentials
 
 
 async def not_streaming(connection: Connection, standbys: Iterable[str]) -> str:
-    """Return "" once every standby streams, else the first that does not."""
+    """Return the name and state of the first standby that is not streaming, or "" if all are."""
     states = {standby.name: standby.state for standby in await standby_views(connection)}
     return next((f"{name} is {states.get(name)}" for name in standbys if states.get(name) != "streaming"), "")
 
@@ -64,7 +64,10 @@ async def make_data(
 async def make_empty_data(
     lab: Lab, spec: ClusterSpec, passwords: Credentials, server: PostgresServer, timeout_s: float
 ) -> None:
-    """Give a server without data the cluster's roles and an empty database, in its version. Raises ClusterError."""
+    """Create a data directory for the server's version, with the cluster's roles and an empty database.
+
+    Raises ClusterError.
+    """
     await copy_seed(lab, await the_seed(lab, spec, server.install), server.data)
     await _create_roles(lab, spec, passwords, server, timeout_s, ())
 
@@ -78,7 +81,7 @@ async def make_witness_data(
 
 
 async def the_seed(lab: Lab, spec: ClusterSpec, install: PostgresInstall) -> Path:
-    """Return the seed for an install, made in the lab when the cache has none."""
+    """Return the cached seed directory for an installation, and create it in the lab if it is not cached yet."""
     return cached_seed(install, checksums=spec.checksums) or await make_seed(
         lab, install, checksums=spec.checksums
     )
@@ -92,11 +95,12 @@ async def _create_roles(
     timeout_s: float,
     roles: Sequence[str],
 ) -> None:
-    """Give the superuser its password, make the other roles and the database, before any server listens.
+    """Set the superuser's password, and create the other roles and the database, before the server first starts.
 
-    In single-user mode: no window in which a password is not asked for, and none in argv.
+    Single-user mode is used so that the server never accepts a connection without a password. The statements go
+    to standard input, so no password appears on a command line.
     """
-    there = spec.database == SUPERUSER  # a database of that name is there always
+    there = spec.database == SUPERUSER  # The database "postgres" always exists.
     how = (
         f"ALTER DATABASE {SUPERUSER} OWNER TO"
         if there
@@ -114,16 +118,17 @@ async def _create_roles(
 
 def password(passwords: Credentials, user: str) -> str:
     """Return the ``PASSWORD`` clause for a role. It contains a SCRAM verifier instead of the password."""
-    # Stretching adds nothing to 144 random bits, and is most of a login's CPU time. But some drivers insist on it.
+    # Key stretching adds no security to a password of 144 random bits, and takes most of a login's CPU time.
+    # However, some drivers reject a low iteration count.
     iterations = 1 if _ONLY_OWN_CLIENTS.get() else ITERATIONS
     return f"PASSWORD {literal(verifier(passwords.password(user), _iterations=iterations))}"
 
 
 def literal(text: str) -> str:
-    """Return text as an SQL string."""
+    """Quote text as an SQL string literal."""
     return "'" + text.replace("'", "''") + "'"
 
 
 def identifier(text: str) -> str:
-    """Return text as an SQL name."""
+    """Quote text as an SQL identifier."""
     return '"' + text.replace('"', '""') + '"'

@@ -1,7 +1,8 @@
-"""Compares what servers hold: a hash of every table of every database, at one position.
+"""Compares the data on the standbys with the primary's, by hashing every table at the same WAL position.
 
-While it looks, writers wait: the primary's tables are locked against changes, its position is taken, and each standby
-is read once it has replayed it. So a difference is one of content, never of time.
+The primary's tables are locked against writes, its WAL position is read, and each standby is hashed once it has
+replayed up to that position. Replication lag therefore cannot cause a difference. Writers are blocked during
+the comparison, which reads every row once on each server.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from outlast.plugins.postgres.servers.views import Connection, server_view
 from outlast.units import parse_lsn
 
 Connect = Callable[[str, str], Awaitable[Connection]]
-"""Connects to a node's database."""
+"""A function that connects to a node, given the names of the node and the database."""
 
 POLL_S: Final = 0.05
 LOCK_TIMEOUT_MS: Final = 2000
@@ -35,7 +36,7 @@ ORDER BY 1, 2
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """The tables of one database that a node holds otherwise than the primary."""
+    """The tables of one database whose contents on a node differ from the primary's."""
 
     node: str
     database: str
@@ -49,11 +50,14 @@ async def compare(
     timeout_s: float,
     only: tuple[str, str] | None = None,
 ) -> list[Difference]:
-    """Return where standbys differ from the primary; [] when all hold the same.
+    """Return the differences between the standbys and the primary, or [] if there are none. O(rows).
 
-    only: a database and a schema in it, outside which nothing is locked or read.
-    Raises psycopg.Error when a server does not answer or the tables can't be locked, TimeoutError when a standby does
-    not reach the primary's position in time. O(rows).
+    Args:
+        only: A database and a schema in it. If given, nothing outside that schema is locked or read.
+
+    Raises:
+        psycopg.Error: A server does not respond, or the tables cannot be locked.
+        TimeoutError: A standby does not reach the primary's WAL position in time.
     """
     if only is not None:
         return await _compare_database(connect, primary, standbys, only[0], timeout_s, only[1])
@@ -105,7 +109,12 @@ async def _standby_hashes(
     goal: int | list[str],
     timeout_s: float,
 ) -> list[str]:
-    """Return a standby's hashes once it has reached goal: an LSN or, where none is shown, the primary's hashes."""
+    """Wait for a standby to catch up, and return its table hashes.
+
+    Args:
+        goal: The LSN to wait for. If the server denies access to WAL positions, it is the primary's hashes
+            instead, and the standby's latest hashes are returned when they match or the timeout expires.
+    """
     connection = await connect(node, database)
     async with connection:
         deadline = scaled_deadline_ns(timeout_s)
@@ -123,7 +132,10 @@ async def _standby_hashes(
 
 
 async def _hashes(connection: Connection, names: Sequence[sql.Identifier]) -> list[str]:
-    """Return for each table its number of rows and the sum of a hash of each row's text: any type has one."""
+    """Return each table's row count and the sum of its row hashes.
+
+    Rows are hashed as text, because every type has a text representation.
+    """
     query = "SELECT count(*) || ' ' || coalesce(sum(hashtextextended(t::text, 0)), 0) FROM {} AS t"
     hashes = []
     for name in names:

@@ -93,9 +93,10 @@ def server_table(major: int) -> DefaultsTable:
 def rendered_server(
     spec: ClusterSpec, parameters: Mapping[str, str], table: DefaultsTable
 ) -> RenderedSettings:
-    """Return the settings of a cluster's data nodes. parameters: those that its system renders."""
+    """Return the settings of a cluster's data nodes, given the ``parameters`` that its system renders."""
     given = POSTGRESQL.of(spec).parameters
-    # A running lab's specification has the archive's parameters among the user's.
+    # In a running lab's spec, the archiving parameters are merged into the user's, so they are filtered out
+    # here.
     archive = {"archive_mode": "on", "archive_timeout": ARCHIVE_TIMEOUT} if spec.backup else {}
     stated = {name for name, value in given.items() if archive.get(name) != value}
     stated |= {"fsync", "ssl", "synchronous_standby_names"} | (

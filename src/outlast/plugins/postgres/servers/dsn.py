@@ -8,19 +8,23 @@ from typing import Final
 CONNECT_TIMEOUT_S: Final = 2
 TCP_USER_TIMEOUT_MS: Final = 5000
 SERVER_ADDRESS: Final = "concat(host(inet_server_addr()), '/', inet_server_port())"
-"""SQL for where a server itself says that it was reached, whatever balancer lies between."""
+"""SQL for the server's own address and port, which identify it even if the connection goes through a proxy."""
 _SERVER_START: Final = "concat('@', extract(epoch FROM pg_postmaster_start_time()))"
-"""SQL that tells servers apart where their addresses do not: see ``history._server_names``."""
+"""SQL that distinguishes servers with the same address. See ``history._server_names``."""
 SSL_REQUEST: Final = b"\0\0\0\x08\x04\xd2\x16\x2f"
-"""What every server answers with a letter. Source: PostgreSQL manual, "Message Formats", SSLRequest."""
+"""The SSLRequest message, to which every server replies with one letter.
+
+Source: PostgreSQL manual, "Message Formats".
+"""
 _BY_HOST: Final = ("host", "hostaddr", "port")
 
 
 def multi_host_dsn(hosts: Sequence[tuple[str, int]], database: str, user: str, attributes: str) -> str:
-    """Return a connection string that tries hosts in turn until one has the session attributes.
+    """Return a connection string that tries the hosts in order until one matches ``target_session_attrs``.
 
-    Without a connect time-out libpq stays at a dead host for minutes, and without a TCP user time-out an open
-    connection to a host that lost its power never ends: both are set. No password: libpq reads the passfile.
+    It sets two timeouts. Without ``connect_timeout``, libpq waits minutes for a dead host. Without
+    ``tcp_user_timeout``, an open connection to a host that lost power hangs. The string contains no password,
+    because libpq reads it from the password file.
     """
     return (
         f"host={','.join(address for address, _port in hosts)}"
@@ -31,9 +35,10 @@ def multi_host_dsn(hosts: Sequence[tuple[str, int]], database: str, user: str, a
 
 
 def per_host(params: Mapping[str, str]) -> list[dict[str, str]]:
-    """Return one set of libpq's parameters a host, from one that may name several in host, hostaddr and port.
+    """Split libpq parameters that list several hosts into one set of parameters for each host.
 
-    Raises ValueError when their numbers do not fit: one port may stand for all hosts, else there is one each.
+    Raises:
+        ValueError: ``host``, ``hostaddr`` or ``port`` has neither a single value nor one value for each host.
     """
     common = {key: value for key, value in params.items() if key not in _BY_HOST}
     lists = {key: params.get(key, "").split(",") for key in _BY_HOST}

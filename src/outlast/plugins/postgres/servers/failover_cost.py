@@ -1,7 +1,8 @@
-"""What a failover now would lose, by the words of a primary alone, and why. Pure.
+"""Estimates how much data a failover would lose right now, and why, from the primary's statistics alone.
 
-A commit is acknowledged when those standbys have it that synchronous_standby_names and synchronous_commit name, so
-they decide, not the lag. Source: PostgreSQL manual, "Synchronous Replication".
+Whether acknowledged commits are safe depends on the settings and not on the lag: a commit is acknowledged only
+when the standbys required by ``synchronous_standby_names`` and ``synchronous_commit`` have it. The functions do
+no I/O. Source: PostgreSQL manual, "Synchronous Replication".
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from outlast.plugins.postgres.servers.refused import REPLICATION
 from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
 
 WAITED_FOR: Final = ("sync", "quorum")
-"""States of a standby that commits wait for, alone or with others."""
+"""The ``sync_state`` values of a standby that commits wait for, either alone or as part of a quorum."""
 
 WAITING: Final = ("on", "remote_write", "remote_apply")
 """Values of synchronous_commit with which a commit waits for standbys."""
@@ -24,10 +25,14 @@ WAITING: Final = ("on", "remote_write", "remote_apply")
 
 @dataclass(frozen=True, slots=True)
 class ExpectedLoss:
-    """What would be lost if the primary died now and ``to`` were promoted.
+    """The data that would be lost if the primary failed now and a standby were promoted.
 
-    bytes: of WAL that it has not received; seconds: how far back that is, 0.0 for nothing, None when it cannot be
-    told. acked_safe: whether every acknowledged commit would be there. why: the reason, in a sentence.
+    Attributes:
+        to: The standby to promote, or None if there is no candidate.
+        bytes: The amount of WAL that the standby has not flushed, or None if it is unknown.
+        seconds: The time span of that WAL. It is 0.0 if nothing is missing, and None if it is unknown.
+        acked_safe: Whether every acknowledged commit would survive.
+        why: A sentence that explains ``acked_safe``.
     """
 
     to: str | None
@@ -38,12 +43,16 @@ class ExpectedLoss:
 
 
 def failovers(looks: Sequence[Survey], wal_bytes_per_s: float | None) -> tuple[ExpectedLoss, ...]:
-    """Return what promoting each standby of a primary would lose, the least first: the worst of several looks."""
+    """Return the loss from promoting each standby, smallest first.
+
+    Args:
+        looks: Samples of the primary. The worst sample counts for each standby.
+    """
     worst: dict[str, ExpectedLoss] = {}
     for primary in looks:
         for standby in primary.standbys:
             if standby.state is None:
-                continue  # this user is not shown it
+                continue  # The row is hidden from this user.
             loss = _loss(primary, standby, wal_bytes_per_s)
             known = worst.get(standby.name)
             if known is None or (known.acked_safe, -(known.bytes or 0)) > (
@@ -57,7 +66,7 @@ def failovers(looks: Sequence[Survey], wal_bytes_per_s: float | None) -> tuple[E
 
 
 def best(primary: Survey, losses: Sequence[ExpectedLoss]) -> ExpectedLoss:
-    """Return the least loss that a failover now could have, with the reason when there is nowhere to go."""
+    """Return the smallest loss, or a result that explains why no standby can be promoted."""
     if losses:
         return losses[0]
     if REPLICATION in primary.refused:

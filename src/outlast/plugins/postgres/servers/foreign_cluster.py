@@ -1,8 +1,8 @@
-"""A look at a PostgreSQL cluster that we did not make: who is what, how far behind, and what a failover now would cost.
+"""Inspects an external PostgreSQL cluster: its roles, its replication lag, and what a failover would lose now.
 
-Nothing is written and nothing is broken. Each server that the connection string names is asked, and those that
-replication leads to, as far as they answer; the others are shown as their primary sees them. Passwords come from the
-environment or a passfile, as libpq takes them, and are never part of what is printed.
+The inspection is read-only and injects no faults. It queries each server in the connection string, and the
+servers that those replicate to or from. A standby that is not queried directly is shown as its primary reports
+it. libpq reads passwords from the environment or a password file, and they are never printed.
 """
 
 from __future__ import annotations
@@ -29,9 +29,14 @@ HIDDEN: Final = "not visible to this user"
 
 @dataclass(frozen=True, slots=True)
 class ForeignCluster:
-    """A cluster that is not ours. asked: host:port of each server of the connection string.
+    """The state of a cluster that Outlast did not create.
 
-    failover: the best that could happen; failovers: what each standby would lose. remarks: what is or will be trouble.
+    Attributes:
+        asked: The ``host:port`` of each server in the connection string.
+        missing: Why the cluster is not healthy, or "".
+        failover: The outcome of the best possible failover.
+        failovers: The outcome of promoting each standby.
+        remarks: Warnings about current or likely problems.
     """
 
     asked: tuple[str, ...]
@@ -49,10 +54,13 @@ class ForeignCluster:
 
 
 async def look(dsn: str) -> ForeignCluster:
-    """Look at the cluster behind a libpq connection string, which may name several hosts.
+    """Inspect the cluster behind a libpq connection string, which may list several hosts.
 
-    Bounded: some seconds a server, all at once. Raises ConfigError for a string that is none or holds a password,
-    ClusterError when no server answers, with each one's reason.
+    The servers are queried concurrently, each with a timeout.
+
+    Raises:
+        ConfigError: The connection string is invalid or contains a password.
+        ClusterError: No server responds. The message includes each server's error.
     """
     hosts = servers_of(dsn)
     seen = list(await asyncio.gather(*(ask(host) for host in hosts)))
@@ -68,7 +76,11 @@ async def look(dsn: str) -> ForeignCluster:
 
 
 def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Survey | None) -> ForeignCluster:
-    """Return what the servers' own words amount to. later: the primary, RATE_LOOK_S after. Pure."""
+    """Combine the servers' responses into a description of the cluster, without any I/O.
+
+    Args:
+        later: A second sample of the primary, taken ``RATE_LOOK_S`` after the first.
+    """
     answered = [(sighting, sighting.survey) for sighting in seen if sighting.survey is not None]
     primaries = [(sighting, facts) for sighting, facts in answered if not facts.view.in_recovery]
     newest = max(primaries, key=lambda pair: (pair[1].view.timeline, pair[1].view.lsn), default=None)
@@ -109,11 +121,13 @@ def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Surv
 
 
 def as_view(cluster: ForeignCluster, members: Collection[str] | None = None) -> ClusterView:
-    """Return what a look amounts to for any user, to whom servers may not tell how they replicate.
+    """Convert an inspection to a ClusterView. This also works for a user who cannot see replication statistics.
 
-    A standby whose state is unknown is not healthy. A hidden row of pg_stat_replication is left out, because it may
-    belong to any of the servers that were asked.
-    members: the names of those that count, None for all.
+    A standby whose state is unknown counts as unhealthy. A hidden row of pg_stat_replication is omitted,
+    because it may belong to any of the servers that were queried.
+
+    Args:
+        members: The names of the nodes to include, or None to include all.
     """
     nodes = tuple(
         node
@@ -138,7 +152,7 @@ def _missing(nodes: Sequence[NodeView], primaries: Sequence[str]) -> str:
 def _nodes(
     seen: Sequence[ServerSighting], newest: tuple[ServerSighting, Survey] | None
 ) -> tuple[NodeView, ...]:
-    """Return every server that was asked, and every standby that only its primary shows."""
+    """Return every server that was queried, and every standby that is known only from the primary's statistics."""
     left = list(newest[1].standbys) if newest else []
     nodes: dict[str, NodeView] = {}
     for sighting in seen:
@@ -165,7 +179,10 @@ def _nodes(
 def _told_of(
     sighting: ServerSighting, facts: Survey, told: Sequence[SeenStandby], seen: Sequence[ServerSighting]
 ) -> SeenStandby | None:
-    """Return what its primary says of a server: known by its slot, else by its name or address when only one has it."""
+    """Return a server's row in the primary's pg_stat_replication, or None.
+
+    The row is matched by replication slot, or else by application name or address if that is unique.
+    """
     if not _may_stream(facts):
         return None
     others = [
@@ -188,7 +205,7 @@ def _told_of(
 
 
 def _has_receiver(facts: Survey) -> bool:
-    """Every user sees a row in pg_stat_wal_receiver, once the receiver has connected."""
+    """Return whether a WAL receiver is connected. Every user can then see its row in pg_stat_wal_receiver."""
     return facts.receiver is not None or facts.upstream is not None
 
 
@@ -199,7 +216,7 @@ def _may_stream(facts: Survey) -> bool:
 def _standby_state(
     facts: Survey, told: SeenStandby | None, primary: Survey | None, seen: Sequence[ServerSighting]
 ) -> str:
-    """Return "streaming" only if there is evidence of it."""
+    """Return a standby's replication state. It is "streaming" only if there is evidence of streaming."""
     if facts.paused:
         return "replay paused"
     if not _may_stream(facts):
@@ -212,9 +229,9 @@ def _standby_state(
         held = max(facts.received, facts.view.lsn)
         behind = primary.received - held if held else 0
         surveys = [one.survey for one in seen if one.survey]
-        # A receiver that hangs, or is cut off, outlives its sender.
+        # A WAL receiver that is hung or partitioned outlives its WAL sender.
         lacks_sender = sum(len(one.standbys) for one in surveys) < sum(map(_has_receiver, surveys))
-        # A standby that is not attached may feed several that are, so a lack alone proves nothing.
+        # A detached standby may still feed cascading standbys, so a missing sender alone proves nothing.
         if REPLICATION not in primary.refused and lacks_sender and (behind > 0 or not primary.standbys):
             return "not confirmed by the primary"
         if behind > _CATCHUP_BYTES:
@@ -280,10 +297,10 @@ def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | Non
 
 
 def _name(sighting: ServerSighting, facts: Survey) -> str:
-    """Return what a server is called: as it is known, a standby else by the name it gives its primary, or its place."""
+    """Return a server's name: the one it was given, or else a standby's application_name, or else ``host:port``."""
     if sighting.name:
         return sighting.name
-    # Who is not shown everything sees the name of the cluster instead, which its servers may have in common.
+    # A user without pg_monitor sees cluster_name instead, which several servers may share.
     own = facts.calls_itself if facts.view.in_recovery and facts.sees_all else None
     return own or sighting.place
 
@@ -361,10 +378,11 @@ def _of_settings(facts: Survey) -> list[str]:
 
 
 async def _follow(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> list[ServerSighting]:
-    """Ask the servers that replication leads to, where their addresses can mean the same here as there.
+    """Query the upstream servers and standbys that the known servers report.
 
-    A cluster reached over this machine's own loopback is behind a forwarded port: its addresses are not ours to call.
-    A password is never sent in clear to an address that was only told, and an answer from another cluster is ignored.
+    Nothing is queried if all known hosts are local. Such a cluster is presumably behind forwarded ports, so the
+    addresses that it reports may belong to other machines on this network. A password is never sent in clear
+    text to a discovered address, and a response from a different cluster is ignored.
     """
     if all(is_local(host["host"]) for host in hosts):
         return []
@@ -393,7 +411,10 @@ async def _follow(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, s
 
 
 async def _later(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> Survey | None:
-    """Return the primary a moment later: how fast it writes, and whether a standby was only caught at a good time."""
+    """Sample the primary again after a short delay.
+
+    The second sample gives the WAL rate, and reveals a standby that only happened to be caught up in the first.
+    """
     primary = next(
         (sighting for sighting in seen if sighting.survey and not sighting.survey.view.in_recovery), None
     )

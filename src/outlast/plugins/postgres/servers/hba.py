@@ -39,7 +39,7 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 @dataclass(frozen=True, slots=True)
 class HbaRule:
-    """A parsed rule. address: a network, a keyword or a host name; "" for a local rule."""
+    """A parsed rule. ``address`` is a network, a keyword or a host name, or "" for a local rule."""
 
     kind: str
     databases: list[str]
@@ -117,7 +117,7 @@ def _names(field: str) -> list[str]:
 
 
 def _address(fields: list[str]) -> Network | str:
-    """Remove the address, and its mask if that is a field of its own, from the fields."""
+    """Remove the address from ``fields`` and return it. A netmask in a separate field is removed as well."""
     text = fields.pop(0).strip('"')
     host, slash, bits = text.partition("/")
     if "," in text:

@@ -1,8 +1,8 @@
-"""What a PostgreSQL server that is not ours shows of itself and its standbys to whoever may only look.
+"""Reads the state of an external PostgreSQL server and its standbys, with read-only access.
 
-One read-only transaction a look, bounded by a statement time-out; nothing is written, and no setting of the session
-outlives it, so a pooler in between is no harm. Source: PostgreSQL manual, "Monitoring Database Activity", "Replication"
-and "System Catalogs".
+Each inspection is one read-only transaction with a statement timeout. No session setting outlives the
+transaction, so it is safe to connect through a pooler. Source: PostgreSQL manual, "Monitoring Database
+Activity", "Replication" and "System Catalogs".
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ SETTINGS: Final = (
     "wal_receiver_timeout",
     "wal_sender_timeout",
 )
-"""What decides how a cluster replicates, and what a failover costs."""
+"""The parameters that determine how a cluster replicates and how much a failover can lose."""
 
-# Whole rows as JSON, because versions differ in their columns; lags as seconds beside them.
+# Rows are fetched as JSON because the columns differ between versions. The lags are also converted to seconds.
 _STANDBYS: Final = f"""
 SELECT row_to_json(r), host(r.client_addr), extract(epoch FROM r.write_lag)::float8,
        extract(epoch FROM r.flush_lag)::float8, extract(epoch FROM r.replay_lag)::float8,
@@ -58,7 +58,7 @@ FROM pg_replication_slots s ORDER BY s.slot_name
 """
 _RECEIVER: Final = "SELECT row_to_json(w) FROM pg_stat_wal_receiver w"
 _SETTINGS: Final = "SELECT name, current_setting(name) FROM pg_settings WHERE name = ANY(%s)"
-# What single roles or databases are given differs from what the server itself says.
+# Finds roles and databases that override the server's synchronous_commit.
 _OWN_COMMIT: Final = """
 SELECT coalesce(r.rolname, 'all roles'), coalesce(d.datname, 'all databases'), setting
 FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase,
@@ -73,14 +73,17 @@ SELECT current_setting('server_version'), ({SYSTEM_ID}),
        coalesce((SELECT substring(setting from 'application_name=''?([^ '']+)') FROM pg_settings
                  WHERE name = 'primary_conninfo'), nullif(current_setting('cluster_name'), ''))
 """
-# Of primary_conninfo its application_name alone leaves the server: the rest may hold a password.
+# Only application_name is extracted from primary_conninfo, on the server, because the rest may contain a
+# password.
 
 
 @dataclass(frozen=True, slots=True)
 class SeenStandby:
-    """A standby as its upstream shows it. LSNs in bytes and lags in seconds, None where they are not shown.
+    """A standby as its upstream server reports it. LSNs are in bytes and lags in seconds, or None if not visible.
 
-    slot: the replication slot it uses, None without one. kind: see ``wal_consumers``.
+    Attributes:
+        slot: The replication slot that it uses, or None.
+        kind: The type of replication client. See ``wal_consumers``.
     """
 
     name: str
@@ -99,7 +102,12 @@ class SeenStandby:
 
 @dataclass(frozen=True, slots=True)
 class SeenSlot:
-    """A replication slot. retained_bytes: WAL it holds back, None on a standby. wal_status: as PostgreSQL calls it."""
+    """A replication slot.
+
+    Attributes:
+        retained_bytes: The amount of WAL that the slot retains, or None on a standby.
+        wal_status: The column of that name in pg_replication_slots.
+    """
 
     name: str
     kind: str
@@ -110,14 +118,23 @@ class SeenSlot:
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """One server at one moment.
+    """A snapshot of one server's state.
 
-    received: bytes it has safely (a primary's own flushed WAL, what a standby has received); upstream: (host, port) a
-    standby follows, None when it does not say; slot: the one it uses there; calls_itself: its application_name there,
-    as far as it is shown; replayed_ago_s: age of the last replayed commit; sees_all: whether this user is shown other
-    users' replication; consumers: clients that stream WAL and cannot be promoted; refused: functions and views that
-    this user may not use; system_id is "" and received 0 where they are refused; receiver: the status of its WAL
-    receiver, "" if that is connected and its status is hidden, None if none is shown.
+    Attributes:
+        system_id: The system identifier, or "" if access to it is denied.
+        received: The LSN in bytes up to which a primary has flushed or a standby has received WAL. It is 0 if
+            access to WAL positions is denied.
+        replayed_ago_s: The age of the last replayed commit.
+        sees_all: Whether this user has pg_monitor, and so can see other users' replication connections.
+        calls_itself: The application_name that a standby sends upstream if that is visible, or else
+            cluster_name.
+        upstream: The host and port that a standby replicates from, or None if they are not visible.
+        slot: The slot that a standby uses on its upstream server.
+        own_commit: The roles and databases that override synchronous_commit.
+        consumers: The clients that stream WAL but cannot be promoted.
+        refused: The functions and views that this user may not use.
+        receiver: The status of the WAL receiver. It is "" if the receiver is connected but its status is
+            hidden, and None if no receiver is visible.
     """
 
     view: ServerView
@@ -140,7 +157,7 @@ class Survey:
 
 
 async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
-    """Look at a server in one read-only transaction. Raises psycopg.Error."""
+    """Read a server's state in one read-only transaction. Raises psycopg.Error."""
     await connection.set_read_only(True)
     async with connection.transaction():
         await connection.execute(f"SET LOCAL statement_timeout = {STATEMENT_TIMEOUT_MS}")

@@ -1,6 +1,6 @@
-"""Two servers of different major versions, one following the other's database by logical replication.
+"""Logical replication of the application's database between two servers of different major versions.
 
-A server that is *aside* runs without its manager, on a port that no client knows.
+A server that runs *aside* has no cluster manager and listens on ``ASIDE_PORT``, which clients do not use.
 Source: PostgreSQL manual, "Upgrading Data via Replication" and "Logical Replication", "Restrictions".
 """
 
@@ -18,7 +18,7 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, hba_lines, 
 from outlast.systems.wait import wait_for
 
 NAME: Final = "outlast_upgrade"
-"""Of the publication, the slot and the subscription."""
+"""The name of the publication, the slot and the subscription."""
 ASIDE_PORT: Final = POSTGRES_PORT + 1
 STEP_TIMEOUT_S: Final = 60.0
 COPY_TIMEOUT_S: Final = 900.0
@@ -37,7 +37,7 @@ UNION ALL SELECT 'changes to ' || oid::regclass || ', which is unlogged or has n
 WHERE relkind = 'r' AND oid >= 16384 AND relpersistence <> 't' AND (relpersistence = 'u' OR
     (relreplident <> 'f' AND pg_get_replica_identity_index(oid) IS NULL))
 """
-"""Lists, in words, what a publication of all tables would not carry. Objects of users have oids from 16384 on."""
+"""SQL that describes what a publication of all tables would not replicate. User objects have OIDs from 16384 up."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,15 +49,15 @@ class LogicalPeer:
     server: PostgresServer
 
     async def ask(self, sql: str) -> str:
-        """Return its answer in the application's database."""
+        """Run SQL in the application's database on this server, and return the output."""
         return await self.server.ask(self.node.address, sql, STEP_TIMEOUT_S, database=self.spec.database)
 
     async def timeline(self) -> int:
-        """Return the timeline that it writes on."""
+        """Return the timeline that this server writes to."""
         return int(await self.ask(_TIMELINE))
 
     async def start_aside(self, timeline: int = 0) -> LogicalPeer:
-        """Start a stopped server aside, promoted as often as it takes to be on at least that timeline."""
+        """Start a stopped server aside. It is first promoted repeatedly until it has reached at least ``timeline``."""
         peer = replace(self, server=replace(self.server, port=ASIDE_PORT))
         server = peer.server
         await server.configure(own_parameters(self.spec, self.node), hba_lines(self.spec))
@@ -72,7 +72,7 @@ class LogicalPeer:
         return peer
 
     async def copy_schema(self, source: LogicalPeer) -> None:
-        """Create what source's database has, without rows."""
+        """Copy the schema of the source's database, without any rows."""
         left_out = ("--schema-only", "--no-publications", "--no-subscriptions")
         dump = ("pg_dump", *left_out, "-f", _SCHEMA_FILE, "-d", source.dsn)
         await self.server.utility(*dump, timeout_s=STEP_TIMEOUT_S)
@@ -81,11 +81,14 @@ class LogicalPeer:
 
     @property
     def dsn(self) -> str:
-        """Its connection string, without a password."""
+        """The server's connection string, without a password."""
         return conninfo(self.node.address, self.server.port, SUPERUSER, dbname=self.spec.database)
 
     async def subscribe(self, source: LogicalPeer, *, copy_data: bool) -> None:
-        """Follow all tables of source, whether that runs aside or not. With copy_data, return once they are copied."""
+        """Subscribe to all tables of ``source``, on either its normal port or ``ASIDE_PORT``.
+
+        With ``copy_data``, wait until the initial copy of every table is complete.
+        """
         await source.ask(f"CREATE PUBLICATION {NAME} FOR ALL TABLES")
         address, passfile = source.node.address, str(self.server.passfile)
         dsn = conninfo(
@@ -106,7 +109,7 @@ class LogicalPeer:
         )
 
     async def wait_for_subscriber(self) -> None:
-        """Wait until its subscriber has confirmed all that it has committed so far."""
+        """Wait until the subscriber has confirmed all WAL that this server has flushed so far."""
         end = await self.ask("SELECT pg_current_wal_flush_lsn()")
 
         async def unmet() -> str:
@@ -118,12 +121,12 @@ class LogicalPeer:
         await wait_for(unmet, STEP_TIMEOUT_S, f"the subscriber of {self.node.name} to catch up")
 
     async def copy_sequences(self, source: LogicalPeer) -> None:
-        """Set every sequence to where source's stands: logical replication leaves them out."""
+        """Set every sequence to its value on ``source``, because logical replication does not copy sequences."""
         if statements := await source.ask(_SEQUENCES):
             await self.ask(statements)
 
     async def unsubscribe(self) -> None:
-        """Drop its subscription, if it has one, without the publisher's help."""
+        """Drop the subscription, if it exists, without contacting the publisher."""
         if await self.ask(f"SELECT 1 FROM pg_subscription WHERE subname = '{NAME}'"):
             await self.ask(
                 f"SET synchronous_commit = local; ALTER SUBSCRIPTION {NAME} DISABLE;"
@@ -131,7 +134,7 @@ class LogicalPeer:
             )
 
     async def unpublish(self) -> None:
-        """Drop its publication and the slot, if it has them."""
+        """Drop the publication and the slot, if they exist."""
         await self.ask(f"SET synchronous_commit = local; DROP PUBLICATION IF EXISTS {NAME}")
 
         async def in_use() -> str:

@@ -1,4 +1,4 @@
-"""What an operator does to a group of PostgreSQL servers, as far as it is the same whoever manages them."""
+"""Operator actions on a group of PostgreSQL servers that work the same under every cluster manager."""
 
 from __future__ import annotations
 

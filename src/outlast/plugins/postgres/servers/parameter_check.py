@@ -1,4 +1,4 @@
-"""Whether a PostgreSQL would start with the parameters of a cluster, asked of the program itself before there is a lab.
+"""Checks a cluster's parameters with the ``postgres`` binary itself, before the lab is created.
 
 Source: PostgreSQL manual, "postgres", option -C; "Shared Library Preloading".
 """
@@ -41,7 +41,8 @@ def refused_parameters(
     parameters = server_parameters(spec)
     if missing := _missing_libraries(parameters, install):
         return missing
-    # server_parameters are sound; what a person wrote is in doubt. An image's server will say so when it starts.
+    # The defaults are known to be valid, so the check is needed only if the user set parameters. A server in an
+    # image reports invalid parameters when it starts.
     return (
         _refusal(install, tuple(parameters.items()))
         if POSTGRESQL.of(spec).parameters and not spec.image
@@ -50,7 +51,7 @@ def refused_parameters(
 
 
 def _missing_libraries(parameters: Mapping[str, str], install: PostgresInstall) -> str | None:
-    """Say which libraries are preloaded and not there, and which PostgreSQL has them."""
+    """Return a message that names missing preload libraries and the installations that have them, or None."""
     for setting in PRELOADS:
         wanted = [
             name.strip().strip("\"'") for name in parameters.get(setting, "").split(",") if name.strip()
@@ -77,12 +78,12 @@ def _missing_libraries(parameters: Mapping[str, str], install: PostgresInstall) 
 
 
 def has_libraries(install: PostgresInstall, names: Iterable[str]) -> bool:
-    """Return whether a PostgreSQL has all of these libraries to preload."""
+    """Return whether an installation includes all of these libraries."""
     return all(install.has_library(Path(name).name) for name in names)
 
 
 def refusals(install: PostgresInstall, parameters: Mapping[str, str]) -> dict[str, str]:
-    """Return what a PostgreSQL says against parameters, by name, as far as it names them; {} when it takes all."""
+    """Return PostgreSQL's error for each parameter that it rejects by name, or {} if it accepts them all."""
     left, refused = dict(parameters), dict[str, str]()
     while left and (reasons := _reasons(install, tuple(left.items()))):
         spelled = {name.lower(): name for name in left}  # PostgreSQL reports timezone as TimeZone
@@ -109,7 +110,7 @@ def _refusal(install: PostgresInstall, parameters: tuple[tuple[str, str], ...]) 
 
 @cache
 def _reasons(install: PostgresInstall, parameters: tuple[tuple[str, str], ...]) -> tuple[str, ...]:
-    """Return what ``postgres`` says of a configuration file with these parameters, () when it takes them."""
+    """Return the errors that ``postgres`` reports for a configuration file with these parameters, or ()."""
     with tempfile.TemporaryDirectory() as folder:
         lines = [f"{name} = {quote(value)}\n" for name, value in parameters]
         Path(folder, "postgresql.conf").write_text("".join(lines))
@@ -125,7 +126,7 @@ def _reasons(install: PostgresInstall, parameters: tuple[tuple[str, str], ...]) 
                 check=False,
             )
         except (OSError, subprocess.TimeoutExpired):
-            return ()  # it cannot be asked; the bring-up will say
+            return ()  # The check cannot run. Any error is reported when the cluster starts.
     if answer.returncode == 0:
         return ()
     said = [line.partition(":  ")[2] for line in answer.stderr.splitlines() if ":  " in line]

@@ -1,4 +1,4 @@
-"""PostgreSQL settings of a cluster that runs: checked by PostgreSQL itself, rolled out, taken back when one fails."""
+"""Changes the PostgreSQL parameters of a running cluster: validates them, applies them, and reverts on failure."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ NEEDED_BY_STANDBYS: Final = frozenset(
         "max_worker_processes",
     )
 )
-"""Limits that a standby open for reads needs at least as high as its primary."""
+"""The limits that must be at least as high on a hot standby as on its primary."""
 
 _NAME: Final = re.compile(r"[a-z][a-z0-9_]*(\.[a-z][a-z0-9_]*)?")
 
@@ -56,14 +56,15 @@ MANAGED: Final = frozenset(
         "unix_socket_directories",
     )
 )
-"""Parameters that the manager or the lab sets for itself on each node."""
+"""The parameters that the cluster manager or Outlast sets on each node, and that the user cannot change."""
 
 
 async def set_parameters(cluster: Cluster, parameters: Mapping[str, str], progress: Progress) -> list[str]:
-    """Change PostgreSQL parameters on every node and return the nodes that restarted for it, in order.
+    """Change PostgreSQL parameters on every node, and return the nodes that were restarted, in restart order.
 
-    Values are checked by PostgreSQL itself before anything is touched. Only nodes that need it restart, one after
-    another; when one does not come back, the old values return. Raises ConfigError, UnavailableError, ClusterError.
+    PostgreSQL validates the values before anything changes. Only the nodes that need a restart are restarted,
+    one at a time. If a node does not come back, the previous values are restored. Raises ConfigError,
+    UnavailableError or ClusterError.
     """
     if not isinstance(cluster, Configurable) or not isinstance(cluster, HasServers):
         raise UnavailableError(
@@ -91,10 +92,11 @@ async def set_parameters(cluster: Cluster, parameters: Mapping[str, str], progre
 async def _change(
     cluster: _Served, parameters: Mapping[str, str], contexts: Mapping[str, str], progress: Progress
 ) -> list[str]:
-    """Give every node these parameters and restart those that need it. Raises ClusterError when one can't.
+    """Apply the parameters to every node, and restart the nodes that need it. Raises ClusterError.
 
-    A standby that is open for reads needs at least its primary's limits: higher ones are for standbys first, lower ones
-    for the primary. Source: PostgreSQL manual, "Hot Standby", Administrator's Overview.
+    A hot standby's limits must be at least as high as the primary's. Increases therefore go to the standbys
+    first, and decreases to the primary first. Source: PostgreSQL manual, "Hot Standby", Administrator's
+    Overview.
     """
     wanted = await _checked(cluster, parameters)
     async with await cluster.connect(await _any_node(cluster)) as connection:
@@ -120,12 +122,12 @@ async def _change(
 async def _go_back(
     cluster: _Served, before: Mapping[str, str], contexts: Mapping[str, str], progress: Progress
 ) -> None:
-    """Give every node its old parameters, also one that did not come back with the new ones."""
+    """Restore the previous parameters on every node, including one that failed to start with the new ones."""
     await cluster.set_parameters(before)
     view = await cluster.view()
     for node in cluster.spec.nodes:
         if view.node(node.name).lsn is None and cluster.lab.hosts[node.name].is_on:
-            await cluster.start_node(node.name)  # its manager may be at it already
+            await cluster.start_node(node.name)  # Its manager may already be starting it.
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
     await _change(cluster, before, contexts, progress)
 
@@ -135,9 +137,10 @@ class _Served(Cluster, HasServers, Configurable, Protocol):
 
 
 async def _checked(cluster: Cluster, parameters: Mapping[str, str]) -> dict[str, str]:
-    """Return parameters in their base units, as PostgreSQL itself reads them. Raises ConfigError.
+    """Validate the parameters, and return their values in PostgreSQL's base units. Raises ConfigError.
 
-    Asked with ``postgres -C`` on a data directory that nobody uses; it starts no server.
+    This runs ``postgres -C`` on the cached seed directory, which starts no server. If no seed is cached, the
+    values are returned unchecked.
     """
     spec = cluster.spec
     install = postgres_of(spec)
@@ -179,7 +182,10 @@ def _hint(lines: Sequence[str]) -> str | None:
 
 
 async def _contexts(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
-    """Return what a change of each needs (``postmaster``: a restart). Raises ConfigError for an unknown one."""
+    """Return each parameter's ``pg_settings.context``, where ``postmaster`` means that a change needs a restart.
+
+    Raises ConfigError for a parameter that is unknown or read-only.
+    """
     primary = await _any_node(cluster)
     async with await cluster.connect(primary) as connection:
         rows = await connection.execute(
@@ -195,7 +201,7 @@ async def _contexts(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
 
 
 async def _raw(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
-    """Return the values now, as SHOW prints them."""
+    """Return the current values, as SHOW prints them."""
     values = {}
     async with await cluster.connect(await _any_node(cluster)) as connection:
         for name in names:
@@ -212,7 +218,7 @@ async def _any_node(cluster: _Served) -> str:
 
 
 async def _late(cluster: _Served, wanted: Mapping[str, str]) -> list[str]:
-    """Return the nodes that run and use another value than the wanted."""
+    """Return the running nodes on which a wanted value is not in effect yet."""
     view = await cluster.view()
     late = []
     for node in cluster.spec.nodes:

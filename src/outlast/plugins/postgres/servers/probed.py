@@ -1,4 +1,4 @@
-"""The probes of a cluster of PostgreSQL servers: for the observer, the test of health and clock faults."""
+"""Probes for a cluster of PostgreSQL servers. The observer, the health check and the clock faults use them."""
 
 from __future__ import annotations
 
@@ -38,23 +38,28 @@ SAMPLE_TIMEOUT_S: Final = 1.0
 LOOK_TIMEOUT_S: Final = 2.0
 CLOCK_TIMEOUT_S: Final = 5.0
 ARRIVAL_S: Final = 2.0
-"""How long a record may take to every server, on a quiet machine, before the probe starts again."""
+"""How long the health check waits for a WAL record to reach every server, on an idle machine, before it retries."""
 POLL_S: Final = 0.02
 _SERVING: Final = (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)
 _NOT_STREAMED: Final = ("maintenance", "in archive recovery")
-# A transaction ID makes the commit write WAL even on an idle server. Our sessions do not wait for a standby.
+# Assigning a transaction ID makes the commit write WAL even on an idle server. Outlast's own sessions do not
+# wait for a standby.
 _MOVE: Final = "SELECT txid_current()"
-# That commit is left to the WAL writer, which stops flushing when its clock steps back. This one flushes itself.
+# The commit of _MOVE is flushed by the WAL writer, which stops flushing when the clock steps back. This
+# statement also writes a WAL message, so that its backend flushes the commit itself.
 _FLUSH: Final = f"{_MOVE} FROM pg_logical_emit_message(true, 'outlast', '')"
 
 
 class ProbedServers(ABC):
-    """Gives a cluster that can connect to its servers the capabilities of ``outlast.systems.probes``."""
+    """A mixin that implements the capabilities in ``outlast.systems.probes`` on top of ``connect``."""
 
     synchronous_commit = ""
     """The value that clients get, if it is known to differ from that in the servers' files."""
     _prepares_probes = False
-    """Planning a probe costs more than running it, but a pooler on the way may not support prepared statements."""
+    """Whether probes use prepared statements.
+
+    Planning costs more than running a probe, but a pooler may not support them.
+    """
 
     @abstractmethod
     async def connect(
@@ -89,11 +94,11 @@ class ProbedServers(ABC):
                 await connection.close()
 
     async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
-        """Have the primary write a WAL record, and return which server does not receive it; "" if all do."""
+        """Write a WAL record on the primary, and describe the servers that do not receive it. Return "" if all do."""
         if view.primary is None:
             return "no primary"
         spec = cast("Cluster", self).spec
-        # Clients' own unflushed commits are real lag, which the probe must not repair.
+        # Clients' unflushed commits are real lag, which the probe must not hide by flushing them.
         flushes = spec.clocks and not _commits_async(spec) and not isinstance(self, ConfinesLoad)
         try:
             ((transaction,),) = await self._query(view.primary, _FLUSH if flushes else _MOVE)
@@ -120,7 +125,7 @@ class ProbedServers(ABC):
         return False
 
     async def wall_clock_s(self, node: str) -> float:
-        """Return the time of a node's server. Raises HostError."""
+        """Return the wall-clock time on a node's server, in seconds since the epoch. Raises HostError."""
         try:
             ((seconds,),) = await self._query(node, views.CLOCK, scaled(CLOCK_TIMEOUT_S))
         except (psycopg.Error, OSError, TimeoutError) as error:
@@ -132,7 +137,7 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
     try:
         commit = commit or await _text(connection, views.COMMIT_SETTING)
     except psycopg.errors.InsufficientPrivilege:
-        commit = ""  # only superusers see the files: PostgreSQL's default is assumed
+        commit = ""  # Only superusers can read pg_file_settings, so assume PostgreSQL's default.
     synced = await _text(connection, views.FSYNC) != "off"
     is_shown = await within(connection, sees_replication(connection), SAMPLE_TIMEOUT_S)
     lags_ns = 0
@@ -152,7 +157,7 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
                 now_ns(), node, "node", role, seen.timeline, seen.lsn, state, waits, synced=synced
             )
         )
-        if is_shown and now_ns() >= lags_ns:  # a hidden lag must not be recorded as none
+        if is_shown and now_ns() >= lags_ns:  # Lag that this user cannot see must not be recorded as zero.
             lags_ns = now_ns() + LAGS_EVERY_NS
             for standby in await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S):
                 sink.note_lag(standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes)
@@ -160,9 +165,9 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
 
 
 def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
-    """Return what a primary with these settings waits for, as ``NodeObservation`` says it.
+    """Return the durability level of a primary with these settings, as ``NodeObservation`` records it.
 
-    PostgreSQL takes every spelling of a boolean for synchronous_commit; "" is its default, on.
+    PostgreSQL accepts any spelling of a boolean for synchronous_commit. "" stands for the default, which is on.
     """
     if synchronous_commit.lower() in ("off", "false", "no", "0"):
         return "off"
@@ -181,16 +186,22 @@ async def _text(connection: Connection, query: str) -> str:
 
 
 def _should_follow(node: NodeView) -> bool:
-    """Return whether a node should get each record soon. The view reports one that should stream and does not."""
+    """Return whether a node should receive new WAL promptly.
+
+    A node that should be streaming but is not is already reported by the cluster view.
+    """
     return node.role in _SERVING and node.state not in _NOT_STREAMED
 
 
 async def _behind(
     cluster: ProbedServers, node: str, goal: tuple[int, int] | None, transaction: object
 ) -> str:
-    """Return what keeps a server from having reached goal, a (timeline, LSN), within ARRIVAL_S; "" once it has.
+    """Wait up to ``ARRIVAL_S`` for a server to reach ``goal``. Return "" if it does, or else the reason.
 
-    Where positions are not shown, it has to see the primary's transaction instead.
+    Args:
+        goal: The primary's timeline and LSN.
+        transaction: A transaction ID on the primary. If WAL positions are not visible, the server must see this
+            transaction instead.
     """
     sees = f"SELECT txid_visible_in_snapshot({transaction}, txid_current_snapshot())"
     deadline = scaled_deadline_ns(ARRIVAL_S)
@@ -214,7 +225,7 @@ async def _behind(
 
 
 async def _position(cluster: HasServers, node: str) -> tuple[int, int] | None:
-    """Return a server's timeline and how much WAL it holds; None if it refuses to show them."""
+    """Return a server's timeline and the LSN up to which it has WAL, or None if access to them is denied."""
     connection = await cluster.connect(node, timeout_s=LOOK_TIMEOUT_S)
     try:
         if not await within(connection, sees_replication(connection), LOOK_TIMEOUT_S):

@@ -1,7 +1,7 @@
-"""Finds the functions that a server refuses, and rewrites our SQL to do without them.
+"""Detects the functions and views that a server denies access to, and rewrites Outlast's queries to avoid them.
 
-Managed services revoke some functions and make others raise an error. PostgreSQL checks the privilege even for a branch
-of CASE that is not taken, so a refused call has to leave the text of the query.
+Managed services revoke some functions and make others raise an error. PostgreSQL checks privileges even in a
+CASE branch that is not taken, so a denied call must be removed from the query's text.
 """
 
 from __future__ import annotations
@@ -18,14 +18,20 @@ _ON_STANDBY: Final = "SELECT {} WHERE pg_is_in_recovery()"
 _TABLE: Final = "SELECT count(*) FROM {}"
 _WAL_FILE: Final = "pg_walfile_name(pg_current_wal_insert_lsn())"
 _ANY_WAL_FILE: Final = "pg_walfile_name(CASE WHEN NOT pg_is_in_recovery() THEN '0/1'::pg_lsn END)"
-"""The name begins with the current timeline, whichever position is given.
+"""SQL for the name of a WAL file, which begins with the current timeline regardless of the LSN.
 
-With a constant argument the planner would call it even on a standby, where it raises an error.
+With a constant argument, the planner would call the function even on a standby, where it raises an error.
 """
 
 
 class _Optional(NamedTuple):
-    """A function or view. probe: tries it. stand_in: replaces it, "" for a view. figure: what is unknown without it."""
+    """A function or view that a server may deny access to.
+
+    Attributes:
+        probe: The template of a query that tests access to it.
+        stand_in: The SQL that replaces it, or "" for a view.
+        figure: What Outlast cannot report without it.
+    """
 
     probe: str
     stand_in: str
@@ -60,20 +66,21 @@ _OPTIONAL: Final[Mapping[str, _Optional]] = {
 }
 
 POSITIONS: Final = frozenset({"pg_current_wal_lsn()", "pg_last_wal_replay_lsn()"})
-"""Positions are compared between servers, so without one of these none is used."""
+"""The functions that return WAL positions. Positions are compared across servers, so both must be available."""
 TIMELINES: Final = _ANY_WAL_FILE
 RECOVERY: Final = "pg_control_recovery()"
 PAUSED: Final = "pg_is_wal_replay_paused()"
 RECEIVER: Final = "pg_stat_wal_receiver"
 REPLICATION: Final = "pg_stat_replication"
 
-# No privilege or no such function, not supported, not in this configuration, and an error without a code of its own.
+# The SQLSTATEs for insufficient privilege, undefined function, unsupported feature and unmet prerequisite, and
+# the two generic codes of errors that have no code of their own.
 _REFUSALS: Final = ("42501", "42883", "0A000", "55000", "XX000", "P0001")
 _KNOWN: Final[WeakKeyDictionary[object, frozenset[str]]] = WeakKeyDictionary()
 
 
 def without(query: str, refused: Collection[str]) -> str:
-    """Return a query in which refused functions give NULL and refused views no rows."""
+    """Rewrite a query so that denied functions return NULL and denied views have no rows."""
     if not refused:
         return query
     if TIMELINES in refused or "pg_current_wal_insert_lsn()" in refused:
@@ -90,7 +97,7 @@ def without(query: str, refused: Collection[str]) -> str:
 
 
 def missing_figures(refused: Collection[str]) -> str:
-    """Return a sentence that names what is refused and what is unknown as a result."""
+    """Return a sentence that lists the denied functions and views, and what cannot be reported as a result."""
     names = [name for name in _OPTIONAL if name in refused]
     figures = dict.fromkeys(_OPTIONAL[name].figure for name in names)
     return (
@@ -100,12 +107,15 @@ def missing_figures(refused: Collection[str]) -> str:
 
 
 def known_refused(connection: psycopg.AsyncConnection[Any]) -> frozenset[str]:
-    """Return what has been found to be refused on a connection so far."""
+    """Return the functions and views that are already known to be denied on a connection."""
     return _KNOWN.get(connection, frozenset())
 
 
 async def find_refused(connection: psycopg.AsyncConnection[Any]) -> frozenset[str]:
-    """Return what the server refuses to this connection's role; one query if nothing. Raises psycopg.Error."""
+    """Return the functions and views that this connection's role may not use. Raises psycopg.Error.
+
+    If everything is allowed, this takes a single query.
+    """
     probes = {name: optional.probe.format(name) for name, optional in _OPTIONAL.items()}
     refused = []
     if await _is_refused(connection, "SELECT " + ", ".join(f"({probe})" for probe in probes.values())):
@@ -115,9 +125,9 @@ async def find_refused(connection: psycopg.AsyncConnection[Any]) -> frozenset[st
 
 
 async def allowed_rows(connection: psycopg.AsyncConnection[Any], query: str) -> list[tuple[Any, ...]]:
-    """Return a query's rows as far as the server allows. In a transaction, call ``find_refused`` first.
+    """Run a query without the functions and views that the server denies, and return its rows.
 
-    Raises psycopg.Error.
+    Inside a transaction, call ``find_refused`` first. Raises psycopg.Error.
     """
     known = known_refused(connection)
     try:

@@ -1,5 +1,7 @@
-"""What a server keeps of a password, made here: so that the password itself is in no statement, which servers log, keep
-among their statistics and print beside errors. Source: RFC 5802, section 3; PostgreSQL manual, "pg_authid".
+"""Computes SCRAM verifiers on the client, so that passwords do not appear in SQL statements.
+
+Servers log statements, store them in their statistics and print them with errors.
+Source: RFC 5802, section 3; PostgreSQL manual, "pg_authid".
 """
 
 from __future__ import annotations
@@ -15,10 +17,10 @@ SALT_BYTES: Final = 16
 
 
 def verifier(password: str, salt: bytes | None = None, *, _iterations: int = ITERATIONS) -> str:
-    """Return what takes the place of a password in ``PASSWORD '…'``; the server keeps it as it is.
+    """Return the SCRAM verifier to use in ``PASSWORD '…'``. The server stores it unchanged.
 
-    A password that is not ASCII is returned as it is: the server alone normalises it as its clients do.
-    Takes a few milliseconds.
+    A non-ASCII password is returned as is, so that the server normalizes it in the same way as its clients do.
+    This takes a few milliseconds.
     """
     if not password.isascii():
         return password

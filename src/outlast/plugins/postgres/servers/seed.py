@@ -1,7 +1,7 @@
-"""A database directory to start from, made once per PostgreSQL and kept in the cache.
+"""The seed: a template data directory that is created once for each PostgreSQL installation and then cached.
 
-initdb takes a third of a second, a copy of what it made a few hundredths. The seed holds no password: its
-superuser gets one when the cluster is bootstrapped.
+initdb takes a third of a second, whereas copying its result takes a few hundredths. The seed contains no
+password. The superuser gets one when the cluster is bootstrapped.
 """
 
 from __future__ import annotations
@@ -28,18 +28,21 @@ POSTGRES_UID: Final = SERVER_UID
 
 INITDB_TIMEOUT_S: Final = 60.0
 COPY_TIMEOUT_S: Final = 60.0
-_FORMAT: Final = 2  # raise when the flags below change
+_FORMAT: Final = 2  # Increment this when the initdb flags or the settings below change.
 
 _LEAST: Final = (
     *("max_connections=1", "max_worker_processes=0", "max_wal_senders=0", "max_prepared_transactions=0"),
     "max_locks_per_transaction=10",
 )
-"""The least of what a standby must have as much of as its primary had: a server with any settings can start as a
-standby from data that has seen no more. Source: PostgreSQL documentation, "Hot Standby", "Administrator's Overview"."""
+"""Minimal values for the limits that must be at least as high on a standby as on its primary.
+
+Data that was written with these values can start as a standby under any settings.
+Source: PostgreSQL documentation, "Hot Standby", "Administrator's Overview".
+"""
 
 
 def seed_path(install: PostgresInstall, *, checksums: bool) -> Path:
-    """Return where the seed for a PostgreSQL is or will be kept."""
+    """Return the cache path of an installation's seed, whether or not it exists."""
     kind = "checksums" if checksums else "plain"
     if install.image:  # builds of one version may differ in their block size or catalog
         kind += (
@@ -51,13 +54,13 @@ def seed_path(install: PostgresInstall, *, checksums: bool) -> Path:
 
 
 def cached_seed(install: PostgresInstall, *, checksums: bool) -> Path | None:
-    """Return the seed when it is there already."""
+    """Return the path of the seed if it is cached, or else None."""
     place = seed_path(install, checksums=checksums)
     return place if place.is_dir() else None
 
 
 async def initdb(lab: Lab, install: PostgresInstall, data: Path, *, checksums: bool) -> None:
-    """Make a data directory in a lab. Raises ClusterError with initdb's words when that fails."""
+    """Create a data directory in a lab. Raises ClusterError with initdb's output."""
     argv = [
         install.program("initdb"),
         f"--pgdata={data}",
@@ -70,7 +73,7 @@ async def initdb(lab: Lab, install: PostgresInstall, data: Path, *, checksums: b
     ]
     if checksums:
         argv.append("--data-checksums")
-    elif install.major >= 18:  # where they have become the default
+    elif install.major >= 18:  # Checksums are on by default from version 18.
         argv.append("--no-data-checksums")
     done = await lab.run(Program("initdb", argv, "initdb.log", uid=POSTGRES_UID), timeout_s=INITDB_TIMEOUT_S)
     if done.code != 0:
@@ -78,10 +81,7 @@ async def initdb(lab: Lab, install: PostgresInstall, data: Path, *, checksums: b
 
 
 async def make_seed(lab: Lab, install: PostgresInstall, *, checksums: bool) -> Path:
-    """Run initdb in a lab and keep what it made in the cache.
-
-    Raises ClusterError with initdb's words when it fails.
-    """
+    """Run initdb in a lab, and store the result in the cache. Raises ClusterError with initdb's output."""
     place = seed_path(install, checksums=checksums)
     made = lab.folder / "seed"
     await initdb(lab, install, made, checksums=checksums)
@@ -92,7 +92,7 @@ async def make_seed(lab: Lab, install: PostgresInstall, *, checksums: bool) -> P
     await asyncio.to_thread(shutil.copytree, made, new, symlinks=True)
     await asyncio.to_thread(shutil.rmtree, made)
     try:
-        new.rename(place)  # all or nothing; another tool may have been first
+        new.rename(place)  # The rename is atomic. It fails if another process was first.
     except OSError:
         shutil.rmtree(new)
     return place
@@ -107,7 +107,7 @@ async def run_single_user(
 ) -> None:
     """Run SQL statements on a stopped server's data, in single-user mode.
 
-    Raises ClusterError with the server's words.
+    Raises ClusterError with the server's output.
     """
     least = [word for setting in _LEAST for word in ("-c", setting)]
     argv = [install.program("postgres"), "--single", "-D", str(data), *least, "postgres"]
@@ -121,10 +121,10 @@ async def run_single_user(
 
 
 async def copy_seed(lab: Lab, seed: Path, target: Path) -> None:
-    """Copy a seed to a data directory of the lab. Raises ClusterError when that fails.
+    """Copy a seed to a data directory in the lab. Raises ClusterError.
 
-    The lab copies, so that nothing goes on when the lab or the tool dies. ``cp`` shares blocks where it can and
-    leaves out those that are zero, most of a fresh WAL segment.
+    The copy runs inside the lab, so that it stops if the lab or Outlast dies. ``cp`` uses reflinks where it
+    can, and skips zero blocks, which make up most of a new WAL segment.
     """
     argv = ["cp", "-a", "--reflink=auto", "--sparse=always", str(seed), str(target)]
     done = await lab.run(Program("cp", argv, "cp.log"), timeout_s=COPY_TIMEOUT_S)
@@ -133,7 +133,7 @@ async def copy_seed(lab: Lab, seed: Path, target: Path) -> None:
 
 
 def _sweep(place: Path) -> None:
-    """Remove what tools that died left half-made beside a seed."""
+    """Remove partial copies of a seed that were left behind by processes that no longer exist."""
     for part in place.parent.glob(f"{place.name}.*"):
         if not Path(f"/proc/{part.suffix[1:]}").exists():
             shutil.rmtree(part, ignore_errors=True)

@@ -1,7 +1,7 @@
-"""One PostgreSQL server on a host, run without a manager: start, stop, base backup, rewind, promote.
+"""Controls one PostgreSQL server on a host directly: start, stop, base backup, rewind and promote.
 
-Managers of their own (Patroni, pg_auto_failover) do these things themselves; plain streaming replication,
-Pgpool-II and tests use this.
+Patroni and pg_auto_failover do these things themselves. This module is for plain streaming replication,
+Pgpool-II and tests.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ NODE_SETTING: Final = "outlast.node"
 """The parameter that each server must set to its node's name, so that a reply identifies the node."""
 
 LOG: Final = "log/postgresql.log"
-"""Where a server's own output goes: its log, unless it has a logging collector."""
+"""The file that receives the server's output. This is its log, unless ``logging_collector`` is on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,11 +49,11 @@ class PostgresServer:
 
     @property
     def passfile(self) -> Path:
-        """The host's own copy of the passwords."""
+        """The host's copy of the password file."""
         return self.host.folder / PASSFILE
 
     async def configure(self, parameters: Mapping[str, str], hba: Sequence[str]) -> None:
-        """Write postgresql.conf, these parameters and no others, and pg_hba.conf; takes effect at start."""
+        """Overwrite postgresql.conf and pg_hba.conf. The new contents take effect at the next start or reload."""
         settings = {
             "listen_addresses": "*",
             "port": str(self.port),
@@ -78,15 +78,17 @@ class PostgresServer:
         await self.host.put("data/standby.signal", b"")
 
     async def start(self, timeout_s: float) -> None:
-        """Start the server and wait until it accepts connections, as a standby also.
+        """Start the server, as a primary or a standby, and wait until it accepts connections.
 
-        Raises ClusterError with its last log lines when it does not in time.
+        Raises ClusterError with the end of the server's log if it does not start in time.
         """
         await self._forget_pid()
-        # pg_ctl hands both paths to a shell, so they are given from the host's folder, where programs start.
+        # pg_ctl passes both paths to a shell, so they are relative to the host's directory, which is the
+        # working directory.
         done = await self._run("pg_ctl", "start", "-D", "data", "-l", LOG, "-w",
                                "-t", str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
-        # When a standby ends at once, pg_ctl takes that for a recovery that was told to shut it down, and exits with 0.
+        # If a standby exits immediately, pg_ctl assumes that recovery was configured to shut it down, and
+        # returns 0.
         if done.code != 0 or not (pids := await self.pids()):
             raise ClusterError(
                 f"PostgreSQL did not start on {self.host.name}: {done.stderr.strip()}\n"
@@ -97,7 +99,7 @@ class PostgresServer:
         )
 
     async def stop(self, timeout_s: float, mode: str = "fast") -> None:
-        """Stop the server; mode as in pg_ctl: smart, fast or immediate. Raises ClusterError when it won't."""
+        """Stop the server with one of pg_ctl's modes: smart, fast or immediate. Raises ClusterError on a timeout."""
         exit_watch.unwatch(self.host, "postgres")
         done = await self._run("pg_ctl", "stop", "-D", str(self.data), "-m", mode, "-w", "-t",
                                str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
@@ -107,20 +109,23 @@ class PostgresServer:
             )
 
     async def promote(self, timeout_s: float) -> None:
-        """Make a standby the primary of a new timeline. Raises ClusterError when it does not happen."""
+        """Promote a standby to primary, on a new timeline. Raises ClusterError."""
         done = await self._run("pg_ctl", "promote", "-D", str(self.data), "-w", "-t",
                                str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         if done.code != 0:
             raise StalledError(f"promotion failed on {self.host.name}: {done.stderr.strip()}")
 
     async def reload(self) -> None:
-        """Have a running server read its files again. Raises ClusterError when none runs."""
+        """Reload the configuration files. Raises ClusterError if the server is not running."""
         done = await self._run("pg_ctl", "reload", "-D", str(self.data), timeout_s=10.0)
         if done.code != 0:
             raise ClusterError(f"cannot reload the configuration on {self.host.name}: {done.stderr.strip()}")
 
     async def base_backup(self, primary: str, user: str, timeout_s: float) -> None:
-        """Replace this stopped server's data, once a copy of ``primary`` is complete. Raises ClusterError."""
+        """Take a base backup of ``primary``, and then replace this stopped server's data with it.
+
+        Raises ClusterError.
+        """
         new = self.data.with_name("data.new")
         await asyncio.to_thread(shutil.rmtree, new, ignore_errors=True)
         done = await self._run("pg_basebackup", "-D", str(new), "-d", conninfo(primary, self.port, user),
@@ -173,20 +178,20 @@ class PostgresServer:
             return False
 
     async def pids(self) -> list[int]:
-        """Return the pid of the postmaster, in the host's namespace; [] when it does not run."""
+        """Return a list with the postmaster's pid in the host's namespace, or [] if it is not running."""
         return await postmaster_pids(self.host, self.data)
 
     async def _forget_pid(self) -> None:
-        """Remove the lock file of a server that does not run: a program that has its pid now would pass for it."""
+        """Remove a stale postmaster.pid, because a process that reuses the pid could be mistaken for the server."""
         if not await self.pids():
             (self.data / "postmaster.pid").unlink(missing_ok=True)
 
     async def kill(self) -> None:
-        """End the postmaster and all of its processes at once."""
+        """Kill the postmaster and all of its children with SIGKILL."""
         await self.host.signal(signal.SIGKILL, pids=await self.pids(), tree=True)
 
     async def utility(self, program: str, *arguments: str, timeout_s: float) -> None:
-        """Run one of PostgreSQL's programs in the host's folder. Raises ClusterError with the end of its output."""
+        """Run a PostgreSQL program in the host's directory. Raises ClusterError with the end of its output."""
         done = await self._run(program, *arguments, timeout_s=timeout_s)
         if done.code != 0:
             said = " ".join((done.stdout + done.stderr).split())[-600:]
@@ -206,7 +211,7 @@ class PostgresServer:
 
 
 def conninfo(address: str, port: int | str, user: str, **others: str) -> str:
-    """Return a connection string without a password, each value as libpq quotes it. others: further parameters."""
+    """Return a quoted libpq connection string without a password. ``others`` are additional parameters."""
     return make_conninfo("", host=address, port=port, user=user, connect_timeout=5, **others)
 
 
@@ -227,12 +232,12 @@ def quote(value: str) -> str:
 
 
 async def postmaster_pids(host: Host, data: Path) -> list[int]:
-    """Return the postmaster's pid from its lock file when that process lives; else []."""
+    """Return a list with the pid from postmaster.pid if that postmaster is running, or else []."""
     try:
         pid = int((data / "postmaster.pid").read_text().split("\n", 1)[0])
     except (OSError, ValueError):
         return []
-    # After a host's restart the number may be another program's.
+    # After the host restarts, the pid may belong to another program.
     running = await host.processes()
     return [
         process.pid

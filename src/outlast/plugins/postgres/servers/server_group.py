@@ -1,4 +1,4 @@
-"""What every cluster of PostgreSQL servers shows, whoever manages them: a manager's own cluster builds on it."""
+"""Status and process queries that all PostgreSQL clusters share. Each manager's cluster class builds on them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from outlast.systems.probes import leadership_trouble
 from outlast.systems.wait import wait_for
 
 POSTGRES: Final = "postgres"
-"""What process_ids calls PostgreSQL."""
+"""The name that selects all of PostgreSQL's processes in ``process_ids``."""
 
 POSTMASTER: Final = "postmaster"
 """PostgreSQL's parent process alone: it accepts connections, and open sessions do not depend on it."""
@@ -34,7 +34,7 @@ LOOK_TIMEOUT_S: Final = 2.0
 _STARTED: Final = "SELECT pg_postmaster_start_time()::text"
 
 Look = tuple[views.ServerView | None, tuple[views.StandbyView, ...]]
-"""What a node's server says of itself and of the standbys that stream from it; None: it does not answer."""
+"""The result of probing a node: its server's state, or None if it does not respond, and its standbys."""
 
 
 async def _look(connection: views.Connection) -> Look:
@@ -53,7 +53,7 @@ class ServerGroup(ProbedServers):
         self.credentials = credentials
 
     def node(self, name: str) -> NodeSpec:
-        """Return the spec of a node. Raises ClusterError for a name that no node has."""
+        """Return the spec of a node. Raises ClusterError for an unknown name."""
         for node in self.spec.nodes:
             if node.name == name:
                 return node
@@ -64,11 +64,11 @@ class ServerGroup(ProbedServers):
         return process_watch.waits(processes)
 
     def address(self, name: str) -> str:
-        """Return the address of a node. Raises ClusterError for a name that no node has."""
+        """Return the address of a node. Raises ClusterError for an unknown name."""
         return self.node(name).address
 
     def published(self, member: str) -> int | None:
-        """Return the port of 127.0.0.1 that leads to a member, None when there is none."""
+        """Return the port on 127.0.0.1 that is forwarded to a member, or None."""
         port = self.lab.published.get(member)
         return port.port if port else None
 
@@ -95,7 +95,7 @@ class ServerGroup(ProbedServers):
     async def look_inside(self, node: str) -> Look:
         """Probe a node's server. Return its state, or None if it does not respond, and its standbys."""
         host = self.lab.hosts.get(node)
-        # It may have no host or port: when adding or removing it was cut short.
+        # A node has no host or port if adding or removing it was interrupted.
         if host is None or not host.is_on or node not in self.lab.published:
             return None, ()
         try:
@@ -116,11 +116,11 @@ class ServerGroup(ProbedServers):
         return dict(zip(names, looks, strict=True))
 
     async def primary(self) -> str | None:
-        """Return the node that accepts writes; of several, the one on the newest timeline."""
+        """Return the node that accepts writes. If there are several, return the one on the newest timeline."""
         return self.newest_primary({name: shown for name, (shown, _) in (await self.look_at_all()).items()})
 
     async def started_at(self, node: str) -> str | None:
-        """Return when a node's server started; None when it does not answer."""
+        """Return the start time of a node's server, or None if it does not respond."""
         with contextlib.suppress(psycopg.Error, OSError):
             return str((await self._query(node, _STARTED))[0][0])
         return None
@@ -133,7 +133,7 @@ class ServerGroup(ProbedServers):
         return masters + [process.pid for process in alive if process.parent in masters]
 
     async def process_ids(self, node: str, process: str) -> list[int]:
-        """Return the pids of all processes of a name; of PostgreSQL's, those of the postmaster and its backends."""
+        """Return the pids of the processes with this name. ``POSTGRES`` selects the postmaster and its children."""
         if process == POSTGRES:
             return await self.server_pids(node)
         alive = [process for process in await self.lab.hosts[node].processes() if process.state != "Z"]
@@ -169,8 +169,11 @@ class ServerGroup(ProbedServers):
     ) -> NodeView:
         """Return a node as ``outlast status`` prints it.
 
-        ``shown`` comes from the node's server, and ``said`` from the primary. ``state`` is the manager's state for the
-        node, used if the primary does not list it. ``managed`` is whether its manager is healthy.
+        Args:
+            shown: The state that the node's own server reports.
+            said: The node's replication state, as the primary reports it.
+            state: The manager's state for the node, which is used if the primary does not list it.
+            managed: Whether the node's manager is healthy.
         """
         if shown is not None and not shown.in_recovery:
             role = Role.PRIMARY
@@ -199,17 +202,21 @@ class ServerGroup(ProbedServers):
         )
 
     def newest_primary(self, shown: Mapping[str, views.ServerView | None]) -> str | None:
-        """Return the node that accepts writes; of several, the one on the newest timeline."""
+        """Return the node that accepts writes. If there are several, return the one on the newest timeline."""
         writable = {name: view.timeline for name, view in shown.items() if view and not view.in_recovery}
         return max(writable, key=lambda name: writable[name], default=None)
 
     def standby_host(
         self, node: str, what: str, primary: str | None, *leading: str | None, must_be_on: bool = True
     ) -> Host:
-        """Return the host of a standby that is about to be ``what`` ("reseeded").
+        """Return the host of a standby that an operation is about to act on.
 
-        Raises ClusterError if there is no primary, the node is the primary or in ``leading``, or its host must be on
-        and is off.
+        Args:
+            what: The operation as a past participle, such as "reseeded", for error messages.
+            leading: Other nodes that count as the primary.
+
+        Raises:
+            ClusterError: There is no primary, the node is the primary, or its host must be on and is off.
         """
         if node in (primary, *leading):
             raise ClusterError(

@@ -1,4 +1,4 @@
-"""What every server of a cluster is told, whoever manages it."""
+"""The PostgreSQL parameters and pg_hba.conf rules that all servers get, under any cluster manager."""
 
 from __future__ import annotations
 
@@ -29,32 +29,30 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
         "max_locks_per_transaction": "64",
         "max_worker_processes": "8",
         "track_commit_timestamp": "off",
-        "wal_log_hints": "on",  # pg_rewind needs it where there are no checksums
+        "wal_log_hints": "on",  # pg_rewind requires this if data checksums are off.
         "wal_keep_size": "128MB",
         "shared_buffers": "64MB",
         "password_encryption": "scram-sha-256",
         "unix_socket_directories": SOCKET_DIR,
         "log_line_prefix": "%m [%p] ",
         "log_checkpoints": "off",
-        # A standby whose slot its leader has not made yet tries again after this long, not after 5 s.
+        # A standby whose slot does not exist on the primary yet retries after this interval instead of 5 s.
         "wal_retrieve_retry_interval": "500ms",
         "fsync": "on" if spec.fsync else "off",
         **tls_parameters(spec),
     }
     own = {name: text(value) for name, value in POSTGRESQL.of(spec).parameters.items()}
     if spec.system == "patroni" and "wal_keep_segments" in own:
-        # PostgreSQL 13 lost it, and Patroni converts it there; a segment has 16 MB.
+        # PostgreSQL 13 removed this parameter, and Patroni converts it to wal_keep_size. A segment is 16 MB.
         kept = own.pop("wal_keep_segments")
         own.setdefault("wal_keep_size", f"{int(kept) * 16}MB" if kept.isdecimal() else kept)
     if own.get("log_directory", "").startswith("/"):
-        own["log_directory"] = (
-            "../log"  # a host may write to its own folder alone, whatever the machine's are called
-        )
+        own["log_directory"] = "../log"  # A host can write only inside its own directory.
     return {**parameters, **own}
 
 
 def tls_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return the parameters that turn TLS on, if any. Paths are relative, so that they hold in a standby's copy."""
+    """Return the parameters that enable TLS, if it is on. Paths are relative, so they stay valid in a base backup."""
     if not spec.tls:
         return {}
     own = f"../{certificates.POSTGRES_PEM}"
@@ -67,7 +65,7 @@ def tls_parameters(spec: ClusterSpec) -> dict[str, str]:
 
 
 def tls_rules(spec: ClusterSpec) -> list[str]:
-    """Return the lines of pg_hba.conf that refuse plaintext, and replication without a certificate; [] without TLS."""
+    """Return pg_hba.conf lines that reject plaintext and require a certificate for replication, or [] without TLS."""
     if not spec.tls:
         return []
     return [
@@ -77,7 +75,7 @@ def tls_rules(spec: ClusterSpec) -> list[str]:
 
 
 def own_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
-    """Return the parameters of one node's server, as it is started by us."""
+    """Return the parameters for a node whose server Outlast starts itself."""
     return {**server_parameters(spec), "listen_addresses": listen_addresses(node), NODE_SETTING: node.name}
 
 
@@ -87,7 +85,7 @@ def hba_lines(spec: ClusterSpec) -> list[str]:
 
 
 def listen_addresses(node: NodeSpec) -> str:
-    """Return where a node's server listens: in the lab, and on its own loopback."""
+    """Return a node's ``listen_addresses``: its address in the lab, and loopback."""
     return f"{node.address},127.0.0.1"
 
 
@@ -99,5 +97,5 @@ def text(value: object) -> str:
 
 
 def eligible(spec: ClusterSpec, primary: str) -> tuple[str, ...]:
-    """Return the standbys that writes on primary may wait for: all but those that only serve reads."""
+    """Return the nodes that can be synchronous standbys of ``primary``, which excludes read-only nodes."""
     return tuple(node.name for node in spec.nodes if node.name != primary and node.role != "read-only")

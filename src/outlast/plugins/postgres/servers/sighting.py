@@ -1,4 +1,4 @@
-"""One PostgreSQL server that is not ours: found in a connection string, and asked what it is."""
+"""Parses a connection string into external PostgreSQL servers, and probes each server."""
 
 from __future__ import annotations
 
@@ -24,7 +24,13 @@ SERVERS_MAX: Final = 32
 
 @dataclass(frozen=True, slots=True)
 class ServerSighting:
-    """A server that was asked: where, and what it showed, or why it did not. name: what it is known by, or ""."""
+    """The result of probing a server.
+
+    Attributes:
+        survey: The server's state, or None if the probe failed.
+        error: Why the probe failed.
+        name: The server's name, or "" if it has none.
+    """
 
     host: str
     port: int
@@ -34,14 +40,18 @@ class ServerSighting:
 
     @property
     def place(self) -> str:
-        """host:port."""
+        """The server's ``host:port``."""
         return f"{self.host}:{self.port}"
 
 
 def servers_of(dsn: str, key: str = "--dsn") -> list[dict[str, str]]:
-    """Return one set of connection parameters a host of a connection string, its service's among them.
+    """Return one set of connection parameters for each host in a connection string or in its libpq service.
 
-    key: where it was given, for errors. Raises ConfigError; never with the string itself.
+    Args:
+        key: The option or setting that the string came from, for error messages.
+
+    Raises:
+        ConfigError: The string is invalid or contains a password. The message never includes the string itself.
     """
     try:
         given = {key: str(value) for key, value in conninfo_to_dict(dsn).items() if value is not None}
@@ -76,10 +86,10 @@ def servers_of(dsn: str, key: str = "--dsn") -> list[dict[str, str]]:
 
 
 def defaults(service: str | None = None) -> dict[str, str]:
-    """Return what libpq takes for parameters that are not given: of its environment, or of a service."""
+    """Return libpq's default parameters, including those from the environment and from ``service``."""
     before = os.environ.get("PGSERVICE")
     if service is not None:
-        os.environ["PGSERVICE"] = service  # the only way to have libpq read its service file for us
+        os.environ["PGSERVICE"] = service  # This is the only way to make libpq read the service file.
     try:
         options = psycopg.pq.Conninfo.get_defaults()
     finally:
@@ -90,7 +100,7 @@ def defaults(service: str | None = None) -> dict[str, str]:
 
 
 async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
-    """Ask a server what it is; its time is bounded, and one that does not answer is a sighting, too."""
+    """Probe a server with a timeout. A failure is returned in the result's ``error`` instead of being raised."""
     host, port = params["host"], int(params["port"])
     settings = {
         "application_name": "outlast",
@@ -112,7 +122,7 @@ async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
 
 
 def is_local(host: str) -> bool:
-    """Return whether a host is this machine's own: a socket, or its loopback."""
+    """Return whether a host is a Unix socket or a loopback address."""
     if host.startswith("/") or host in ("", "localhost"):
         return True
     try:

@@ -1,9 +1,11 @@
-"""How a server comes to follow a primary without a manager: told anew while it runs, or rejoined from a stop.
+"""Attaches a server to a primary without a cluster manager, by repointing it while it runs or by rejoining it.
 
-    stopped ─▶ its history has left the primary's? ─▶ pg_rewind ─▶ refused? ─▶ base backup ─▶ standby ─▶ started
+A rejoin takes these steps:
 
-A former primary never starts before it has become a standby. Source: PostgreSQL manual, pg_rewind and "Standby
-Server Operation".
+    stop ─▶ pg_rewind, if diverged ─▶ base backup, if that fails ─▶ configure as standby ─▶ start
+
+A former primary is never started before it is configured as a standby. Source: PostgreSQL manual, pg_rewind and
+"Standby Server Operation".
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class ServerConfig:
-    """A server and what its configuration files say: its parameters and the lines of its pg_hba.conf."""
+    """A server, with its parameters and the lines of its pg_hba.conf."""
 
     server: PostgresServer
     parameters: Mapping[str, str]
@@ -49,31 +51,31 @@ class ServerConfig:
 
     @property
     def name(self) -> str:
-        """Its host's name."""
+        """The name of the server's host."""
         return self.server.host.name
 
 
 def slot_name(node: str) -> str:
-    """Return a node's replication slot: PostgreSQL takes lower-case letters, digits and underscores."""
+    """Return the name of a node's replication slot. Only lowercase letters, digits and underscores are allowed."""
     return re.sub(r"[^a-z0-9_]", "_", node.lower())
 
 
 async def configure(config: ServerConfig, primary: str | None) -> None:
-    """Write a server's files: as the standby of the server at address primary, or as one on its own."""
+    """Write a server's configuration files, as a standby of the address ``primary`` unless that is None."""
     await config.server.configure(config.parameters, config.hba)
     if primary is not None:
         await config.server.become_standby_of(primary, REPLICATOR, slot_name(config.name))
 
 
 async def repoint(config: ServerConfig, primary: str) -> None:
-    """Have a running standby follow the server at address primary. Raises ClusterError."""
+    """Make a running standby replicate from the address ``primary``. Raises ClusterError."""
     await prepare_primary(config, primary)
     await configure(config, primary)
     await config.server.reload()
 
 
 async def catch_up(config: ServerConfig, source: str, lsn: int) -> None:
-    """Have a running standby stream from the standby at address source until it holds lsn. Raises ClusterError."""
+    """Make a running standby stream from the standby at ``source`` until it has ``lsn``. Raises ClusterError."""
     await config.server.become_standby_of(source, REPLICATOR, "")
     await config.server.reload()
     has_all = f"SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0' >= {lsn}"
@@ -89,10 +91,9 @@ async def catch_up(config: ServerConfig, source: str, lsn: int) -> None:
 
 
 async def prepare_primary(config: ServerConfig, primary: str) -> None:
-    """Have the server at address primary keep a slot for this one, and finish what its promotion left to do.
+    """Create this server's replication slot on the server at the address ``primary``, unless the slot exists.
 
-    The checkpoint lets pg_rewind see the new timeline, which before PostgreSQL 16 it took from the control file.
-    Raises ClusterError when it does not answer this host, or is no primary.
+    Raises ClusterError if that server is unreachable from this host or is not a primary.
     """
     slot = slot_name(config.name)
     answer = await config.server.ask(
@@ -107,11 +108,16 @@ async def prepare_primary(config: ServerConfig, primary: str) -> None:
 
 
 async def rejoin(config: ServerConfig, primary: str, say: Say) -> None:
-    """Bring a server back as a standby of the one at address primary, whatever it was and wrote before.
+    """Rejoin a server as a standby of the address ``primary``, even if it was a primary and has diverged.
 
-    say: is told how. Its data are thrown away only when pg_rewind refuses, and then only for a whole copy. Somebody
-    else's rejoin of the same server is waited for. Raises ClusterError when the primary does not answer or the server
-    does not stream in the end.
+    Its data is discarded only if pg_rewind fails, and only after a base backup has completed. If another
+    process is rebuilding the same server, this call waits for it.
+
+    Args:
+        say: Receives progress messages.
+
+    Raises:
+        ClusterError: The primary does not respond, or the server does not start streaming.
     """
     async with _alone(config):
         await _reaches(config, primary)
@@ -149,14 +155,14 @@ def streams_from(name: str, primary: str) -> str:
 
 
 def upstream(server: PostgresServer) -> str | None:
-    """Return the address that ``configure`` last told a server to follow, None if there is none."""
+    """Return the address of the last ``primary_conninfo`` in a server's postgresql.conf, or None."""
     lines = (server.data / "postgresql.conf").read_text()
     hosts: list[str] = re.findall(r"^primary_conninfo = .*\bhost=([\w.]+)", lines, re.MULTILINE)
     return hosts[-1] if hosts else None
 
 
 async def reseed(config: ServerConfig, primary: str, say: Say) -> None:
-    """Throw a server's data away and have it follow a fresh copy of the one at address primary."""
+    """Replace a server's data with a new base backup of the address ``primary``, and start it as a standby."""
     server = config.server
     async with _alone(config):
         await _reaches(config, primary)
@@ -169,13 +175,13 @@ async def reseed(config: ServerConfig, primary: str, say: Say) -> None:
 
 
 def _alone(config: ServerConfig) -> AbstractAsyncContextManager[None]:
-    """Be the only one who rebuilds this server: its agent and the tool may be told to at the same time."""
+    """Return the lock for rebuilding this server. Its agent and Outlast may both try to rebuild it at once."""
     place = config.server.host.folder / LOCK
     return exclusive_lock(place, BACKUP_TIMEOUT_S, f"{config.name} is being rebuilt by another process")
 
 
 async def _follows(config: ServerConfig, primary: str) -> bool:
-    """Return whether a running server streams from the one at address primary already."""
+    """Return whether the server is already streaming from the address ``primary``."""
     if not await config.server.pids() or not config.server.is_standby:
         return False
     try:
@@ -185,7 +191,7 @@ async def _follows(config: ServerConfig, primary: str) -> bool:
 
 
 async def _reaches(config: ServerConfig, primary: str) -> None:
-    """Wait until the primary answers this server's host and is ready for it: a cable just plugged in takes a moment."""
+    """Wait until the primary is reachable from this host and has its slot. A restored link takes a moment to work."""
 
     async def unmet() -> str:
         try:
@@ -198,7 +204,11 @@ async def _reaches(config: ServerConfig, primary: str) -> None:
 
 
 async def _take_back(config: ServerConfig, primary: str, say: Say) -> None:
-    """Rewind a stopped server to where its history left the primary's, else copy the primary."""
+    """Rewind a stopped server to the point where it diverged from the primary, or else take a base backup.
+
+    The checkpoint lets pg_rewind see the primary's new timeline, which it reads from the control file before
+    PostgreSQL 16.
+    """
     await config.server.ask(primary, "CHECKPOINT", REWIND_TIMEOUT_S)
     try:
         output = await config.server.rewind(primary, SUPERUSER, REWIND_TIMEOUT_S)
@@ -214,7 +224,7 @@ async def _copy(config: ServerConfig, primary: str, say: Say) -> None:
 
 
 async def streams(config: ServerConfig) -> None:
-    """Wait until a server streams: its own word, over its own loopback. Raises ClusterError."""
+    """Wait until the server itself reports, over loopback, that it is streaming. Raises ClusterError."""
 
     async def unmet() -> str:
         try:
@@ -227,6 +237,6 @@ async def streams(config: ServerConfig) -> None:
 
 
 def _drop_slots(server: PostgresServer) -> None:
-    """Remove a stopped server's slots: nobody follows it any more, and they would keep WAL for ever."""
+    """Remove a stopped server's replication slots. No standby uses them any more, so they would retain WAL forever."""
     for slot in (server.data / "pg_replslot").glob("*"):
         shutil.rmtree(slot, ignore_errors=True)

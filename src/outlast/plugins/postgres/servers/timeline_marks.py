@@ -1,7 +1,8 @@
-"""A standby's timeline for a user without pg_monitor, to whom pg_stat_wal_receiver shows nothing.
+"""Determines a standby's timeline for a user without pg_monitor, who cannot see it in pg_stat_wal_receiver.
 
-The control file has the timeline too, but may be minutes behind. So the probe of each primary writes its timeline into
-a table of the load's schema. A standby that shows the row has replayed WAL of that timeline.
+The control file also has the timeline, but it can be minutes out of date. Instead, the probe of each primary
+inserts its timeline into a table in the workload's schema. A standby on which that row is visible has replayed
+WAL from that timeline.
 """
 
 from __future__ import annotations
@@ -20,13 +21,16 @@ SEES_REPLICATION: Final = "pg_has_role('pg_read_all_stats', 'USAGE')"
 
 
 async def sees_replication(connection: Connection) -> bool:
-    """Return whether the user is shown how servers replicate. Raises psycopg.Error."""
+    """Return whether the user can see replication statistics. Raises psycopg.Error."""
     return await _value(connection, f"SELECT ({SEES_REPLICATION})::int") == 1
 
 
 async def with_marked_timeline(connection: Connection, seen: ServerView) -> ServerView:
-    """Mark a primary's timeline, or return a standby with the newest that it has replayed. Raises psycopg.Error."""
-    # The table exists only during a load, and a primary may have been made read-only.
+    """On a primary, record the timeline. On a standby, return ``seen`` with the newest timeline that it has replayed.
+
+    Raises psycopg.Error.
+    """
+    # The table exists only while a workload runs, and a primary may have been made read-only.
     with contextlib.suppress(
         psycopg.ProgrammingError, psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.SerializationFailure
     ):

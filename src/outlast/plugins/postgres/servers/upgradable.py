@@ -1,7 +1,8 @@
-"""The capability of a cluster to move to other programs. See docs/guides/scenarios.md.
+"""The capability of a cluster to upgrade its software. See docs/guides/scenarios.md.
 
-Its ``spec`` says which programs a node starts, and so which data count: those of that major version. Every method may
-be cancelled anywhere and may leave nodes stopped; ``resume_upgrade`` then makes the cluster whole.
+The cluster's ``spec`` determines which binaries a node starts, and so which major version's data directory it
+uses. Every method can be cancelled at any point and may leave nodes stopped. ``resume_upgrade`` then makes the
+cluster healthy again.
 """
 
 from __future__ import annotations
@@ -14,36 +15,41 @@ from outlast.plugins.postgres.builds.install import PostgresInstall
 
 @runtime_checkable
 class Upgradable(Protocol):
-    """Can change the version of its manager and its servers. All methods raise ClusterError."""
+    """A cluster that can change the version of its manager and its servers. All methods raise ClusterError."""
 
     async def manager_version(self, node: str) -> str:
         """Return the name and version of a node's manager, as it reports them."""
         ...
 
     async def restart_in_turn(self, primary: str) -> None:
-        """Restart each standby on the specified programs, then the primary after a switchover."""
+        """Restart each standby with the binaries in ``spec``, then switch over and restart the old primary."""
         ...
 
     async def convert(self, primary: str, install: PostgresInstall) -> None:
-        """Stop all nodes and make a copy of the primary's data with pg_upgrade; the original stays."""
+        """Stop all nodes, and upgrade a copy of the primary's data with pg_upgrade. The original is kept."""
         ...
 
     async def make_subscriber(self, primary: str, install: PostgresInstall) -> str:
-        """Rebuild a standby as a logical subscriber that runs install, and return its name once it has all rows."""
+        """Rebuild a standby as a logical subscriber that runs ``install``, and return its name once it has all rows."""
         ...
 
     async def switch_to_subscriber(
         self, primary: str, subscriber: str, install: PostgresInstall, commit: Callable[[], None]
     ) -> None:
-        """Have the two change places.
+        """Swap the roles of the primary and the subscriber.
 
-        install: what the subscriber runs. commit: puts that into ``spec``; it is called once the subscriber has all.
+        Args:
+            install: The PostgreSQL installation that the subscriber runs.
+            commit: Records that installation in ``spec``. It is called once the subscriber has caught up.
         """
         ...
 
     async def resume_upgrade(self, primary: str) -> None:
-        """Start all nodes on the specified programs, and clone those with other data; safe to call again.
+        """Start all nodes with the binaries in ``spec``, and clone those whose data does not match.
 
-        primary: the node that was primary when the upgrade began.
+        It is safe to repeat this call.
+
+        Args:
+            primary: The node that was the primary when the upgrade began.
         """
         ...

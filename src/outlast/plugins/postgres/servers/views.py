@@ -24,8 +24,8 @@ T = TypeVar("T")
 
 WRITTEN_TIMELINE: Final = "('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int"
 
-# On a primary the timeline is that of the WAL file being written; on a standby that of the WAL it receives,
-# or, with no receiver, of the last restart point's end of recovery.
+# On a primary, the timeline comes from the current WAL file. On a standby, it comes from the WAL receiver, or
+# from the minimum recovery point in the control file if the standby is not streaming.
 TIMELINE: Final = f"""
        CASE WHEN pg_is_in_recovery()
             THEN coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
@@ -59,7 +59,7 @@ COMMIT_SETTING: Final = (
     "SELECT setting FROM pg_file_settings WHERE name = 'synchronous_commit' AND applied "
     "ORDER BY seqno DESC LIMIT 1"
 )
-"""synchronous_commit as the files have it, because our own sessions set it for themselves."""
+"""SQL for synchronous_commit in the configuration files. Outlast's own sessions override the session value."""
 
 STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
 SYSTEM_ID: Final = "SELECT system_identifier::text FROM pg_control_system()"
@@ -78,7 +78,7 @@ FROM {STANDBYS} r
 LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid
 """
 
-# A server on timeline 1 has no history file; the function that reads it fails then, so it is asked for last.
+# Timeline 1 has no history file, so this query must not be run for it.
 _TIMELINE_HISTORY: Final = (
     "SELECT pg_read_file('pg_wal/' || lpad(upper(to_hex(%s::int)), 8, '0') || '.history')"
 )
@@ -86,9 +86,12 @@ _TIMELINE_HISTORY: Final = (
 
 @dataclass(frozen=True, slots=True)
 class ServerView:
-    """What one server says of itself. lsn: written on a primary, replayed on a standby; bytes.
+    """The state that a server reports about itself.
 
-    The timeline and the LSN are 0 where the server refuses to show them.
+    Attributes:
+        timeline: The current timeline, or 0 if the server denies access to it.
+        lsn: The WAL position in bytes that a primary has written or a standby has replayed, or 0 if the server
+            denies access to it.
     """
 
     in_recovery: bool
@@ -103,8 +106,14 @@ class ServerView:
 
 @dataclass(frozen=True, slots=True)
 class StandbyView:
-    """What a server says of one standby that streams from it. name: its application_name. Lags: behind that server;
-    seconds, None when idle. address: where it connects from, None for a socket."""
+    """The state that a server reports for a standby that streams from it.
+
+    The lags are relative to that server. The lags in seconds are None while replication is idle.
+
+    Attributes:
+        name: The standby's application_name.
+        address: The standby's client address, or None for a Unix socket.
+    """
 
     name: str
     state: str
@@ -124,7 +133,7 @@ Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 async def connect(
     port: int, *, database: str, user: str, password: str, timeout_s: float, application: str = "outlast"
 ) -> Connection:
-    """Connect to a published port, in autocommit, every statement bounded by timeout_s. Raises psycopg.Error."""
+    """Connect to a published port, in autocommit mode and with a statement timeout. Raises psycopg.Error."""
     return await psycopg.AsyncConnection.connect(
         host="127.0.0.1",
         port=port,
@@ -133,7 +142,8 @@ async def connect(
         password=password,
         connect_timeout=max(2, int(timeout_s)),
         application_name=application,
-        # Never verified, whatever the user's own settings: it must see servers whose certificates are broken.
+        # Never verify the certificate, whatever the user's libpq settings are. Probes must be able to reach a
+        # server whose certificate is invalid.
         sslmode="prefer",
         sslrootcert="/nonexistent",
         options=f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local",
@@ -143,11 +153,14 @@ async def connect(
 
 
 async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s: float) -> T:
-    """Return what a piece of work on a connection returns, or raise TimeoutError after timeout_s, whatever the server
-    does; the connection is then of no use. Raises psycopg.Error.
+    """Await ``work``, which uses the connection, with a timeout that holds even if the server is unresponsive.
 
-    A query that is cancelled in psycopg waits up to five seconds for the server to hear of it, and one that is gone
-    never does: so the socket is shut down instead, and psycopg sees a connection that was closed.
+    When a query is cancelled, psycopg waits up to five seconds for the server to acknowledge that, and a dead
+    server never does. This function shuts the socket down instead, so that psycopg sees a closed connection.
+
+    Raises:
+        TimeoutError: The work took longer than ``timeout_s``. The connection is unusable afterwards.
+        psycopg.Error: The work failed.
     """
     task = asyncio.ensure_future(work)
     # If the caller is cancelled, nobody reads the error, and asyncio would print it.
@@ -159,7 +172,7 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
     finally:
         if (
             not task.done()
-        ):  # out of time, or cancelled: it must have ended before anybody frees the connection
+        ):  # After a timeout or cancellation, the task must end before the connection is freed.
             with (
                 contextlib.suppress(OSError, psycopg.Error),
                 socket.socket(fileno=os.dup(connection.fileno())) as end,
@@ -179,7 +192,7 @@ async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
 
 
 async def server_view(connection: Connection) -> ServerView:
-    """Return what the server says of itself. Raises psycopg.Error."""
+    """Return the server's recovery state, timeline and LSN. Raises psycopg.Error."""
     ((in_recovery, timeline, lsn),) = await allowed_rows(connection, _SERVER)
     refused = known_refused(connection)
     return ServerView(
@@ -190,7 +203,7 @@ async def server_view(connection: Connection) -> ServerView:
 
 
 async def standby_views(connection: Connection) -> tuple[StandbyView, ...]:
-    """Return what a server says of the standbys that stream from it. Raises psycopg.Error."""
+    """Return the state of the standbys that stream from this server. Raises psycopg.Error."""
     return tuple(StandbyView(*row) for row in await allowed_rows(connection, _STANDBYS))
 
 
@@ -222,7 +235,7 @@ async def slot_names(connection: Connection) -> frozenset[str]:
 
 
 async def settings_of(connection: Connection, names: Sequence[str]) -> dict[str, str]:
-    """Return parameters as a server uses them now, in their base unit; one it does not know is left out."""
+    """Return the current values of parameters, in their base units. Unknown parameters are omitted."""
     cursor = await connection.execute(
         "SELECT name, setting FROM pg_settings WHERE name = ANY(%s)", (list(names),)
     )

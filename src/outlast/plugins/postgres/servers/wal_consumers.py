@@ -1,7 +1,8 @@
-"""Tells standbys from the other clients in pg_stat_replication. Whoever reads that view does so through this module.
+"""Distinguishes standbys from other clients in pg_stat_replication. Query that view only through this module.
 
-A standby reports how far it has replayed. pg_receivewal, and so Barman, never does, whatever it calls itself. A logical
-consumer does too, but is connected to a database. Without pg_monitor a user sees only names, slots and databases.
+A standby reports a replay position. pg_receivewal, which Barman also uses, never reports one, whatever its
+application_name is. A logical consumer reports one, but is connected to a database. A user without pg_monitor
+sees only names, slots and databases.
 """
 
 from __future__ import annotations

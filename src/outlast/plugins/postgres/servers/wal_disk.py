@@ -1,4 +1,4 @@
-"""The setting ``wal_disks``: each node's pg_wal is a link to a disk of its own, as ``initdb --waldir`` makes it."""
+"""Implements ``wal_disks``: each node's pg_wal is a symlink to a separate disk, as with ``initdb --waldir``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from outlast.hosts.base import Lab
 
 
 def volume_name(node: str) -> str:
-    """Return the folder, below the lab's, where a node's WAL disk is mounted."""
+    """Return the directory at which a node's WAL disk is mounted, relative to the lab's directory."""
     return f"wal.{node}"
 
 
