@@ -1,9 +1,12 @@
-"""Holds what nodes have, while they are written to, against what was acknowledged so far: rows, where sums differ.
+"""Compares the rows on the nodes with the writes acknowledged so far, while the writer is still running.
 
-The recording is read on at each look. Of each acknowledged row two hashes are kept, 17 bytes a row, so that a node's
-own sums over its rows tell at once whether it holds just those. Where they do not, its rows are read and judged as the
-final read's are (``RowsAsAcked``), with everything that was not acknowledged before the look as unknown. What is found
-to be right is kept as if it had been acknowledged, so that one unknown insert does not cost a reading at every look.
+Each validation reads the new part of the writer's recording. Two hashes are kept for each acknowledged row (17
+bytes per row), so the row count and hash sums that a node computes show whether it has exactly those rows. This
+costs O(new ops) plus one sum over all rows.
+
+If the sums differ, the node's rows are fetched and checked by ``RowsAsAcked``, like the final read, in O(ops).
+Operations that were not acknowledged before the validation count as indeterminate. Rows that pass are then
+treated as acknowledged, so that one indeterminate insert does not force a full read at every validation.
 """
 
 from __future__ import annotations
@@ -30,8 +33,13 @@ _FIRST_ROWS: Final = 4096
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """Of the primary, what nodes are compared as of: its newest row, the newest that says UPDATE, and when it was asked
-    (monotonic ns)."""
+    """The state of the primary at which the nodes are compared.
+
+    Attributes:
+        newest: The ID of the newest row.
+        updated: The ID of the newest row whose type is UPDATE.
+        at_ns: The monotonic time at which the primary was queried.
+    """
 
     newest: int
     updated: int
@@ -40,7 +48,11 @@ class Mark:
 
 @dataclass(slots=True)
 class Acked:
-    """The rows that one recording acknowledges. recording: the writer's folder, which may still grow."""
+    """The acknowledged rows of one recording.
+
+    Attributes:
+        recording: The directory that the writer records to. It may still be growing.
+    """
 
     recording: Path
     _batches: int = 0
@@ -52,10 +64,15 @@ class Acked:
     )
 
     def is_held(self, moment: Mark, total: int, fixed: str, state: str) -> bool:
-        """Read on, and return whether a node's count and sums of hashes are those of the acknowledged rows.
+        """Read the new operations, and return whether a node's count and hash sums match the acknowledged rows.
 
-        fixed: of rows up to the newest; state: of those up to the newest updated one. False may also mean that an op
-        whose end is unknown has come through. Raises HistoryError. O(new ops), and a sum over all rows.
+        False can also mean that an indeterminate operation took effect. Raises HistoryError. The cost is O(new
+        ops) plus one sum over all rows.
+
+        Args:
+            total: The number of rows up to ``moment.newest``.
+            fixed: The sum of the fixed hashes of the rows up to ``moment.newest``.
+            state: The sum of the state hashes of the rows up to ``moment.updated``.
         """
         is_chained, late = self._read_on(moment)
         upto = self._known[: moment.newest + 1]
@@ -69,9 +86,13 @@ class Acked:
         )
 
     def judge(self, moment: Mark, nodes: Sequence[str], rows: I64) -> list[str]:
-        """Return what is wrong with the rows up to the newest that nodes hold, one sentence each; [] when nothing is.
+        """Check the rows up to ``moment.newest``, and return one sentence for each problem.
 
-        rows: each one's ROW_FIELDS, one after another, read after the moment. Raises HistoryError. O(ops).
+        Raises HistoryError. O(ops).
+
+        Args:
+            nodes: The nodes that have these rows.
+            rows: A flat array with the ``ROW_FIELDS`` of each row, read after ``moment``.
         """
         ops = _before(read_new(self.recording)[0], moment.at_ns)
         if not len(acked(ops, INSERT)):
@@ -91,8 +112,12 @@ class Acked:
         )
 
     def _read_on(self, moment: Mark) -> tuple[bool, set[int]]:
-        """Keep what is acknowledged since; returns whether each update found its rows as they were known, and which
-        rows were acknowledged after the moment."""
+        """Store the hashes of the operations that were acknowledged since the last call.
+
+        Returns:
+            Whether every update found its rows with the expected hashes, and the IDs of the rows that were
+                first acknowledged after ``moment``.
+        """
         ops, self._batches = read_new(self.recording, self._batches)
         is_chained, late = True, set()
         for index in np.sort(acked(ops, INSERT, UPDATE)).tolist():
@@ -130,18 +155,25 @@ class Acked:
 
 
 def _is_sum(hashes: I64, said: str) -> bool:
-    """Return whether a server's sum, which never overflows, is that of the hashes, which does."""
+    """Return whether a server's exact sum equals the sum of ``hashes``, which wraps around at 64 bits."""
     return (int(hashes.sum()) - int(said)) % _HASHES == 0
 
 
 def _before(ops: Ops, at_ns: int) -> Ops:
-    """Return the ops, with those that had not ended by then as unknown: a look may or may not see what they did."""
+    """Return the operations, with those acknowledged after ``at_ns`` marked as indeterminate.
+
+    A validation at that time may or may not see their effects.
+    """
     late = (ops.complete_ns > at_ns) & ops.outcome_is(Outcome.OK)
     return replace(ops, outcome=np.where(late, np.uint8(Outcome.INFO), ops.outcome))
 
 
 def _lost(ops: Ops, values: I64, named: Container[object]) -> list[str]:
-    """Name acknowledged rows whose ids others have now. named: ids of rows that are told of already."""
+    """Describe the acknowledged inserts whose row IDs now belong to other rows.
+
+    Args:
+        named: The IDs of rows that have already been reported, which are skipped.
+    """
     inserts = acked(ops, INSERT)
     gone = inserts[~np.isin(ops.value[inserts], values.reshape(-1, len(ROW_FIELDS))[:, 1])]
     rows = [(int(list_of(ops, index)[0]), int(ops.value[index])) for index in gone.tolist()]

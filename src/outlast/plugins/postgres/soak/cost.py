@@ -1,6 +1,6 @@
-"""What a soak costs the machine: processor time and memory of the clients that write and read, and of this program.
+"""Measures the CPU time and memory that a soak's writer, its readers and Outlast itself use.
 
-Looked at before each validation and at the end, so that a soak of any length tells by itself whether it grows.
+A sample is taken before each validation and at the end, so that the report shows whether memory use grows.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ GROUPS: Final = ("writer", "readers", TOOL)
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """Seconds of processor time and bytes of memory so far, by name of worker, and of this program as TOOL."""
+    """The CPU time and memory used so far, by worker name. ``TOOL`` is the key for Outlast itself."""
 
     at_ns: int
     used: Mapping[str, Usage]
@@ -30,32 +30,31 @@ class Sample:
 
 @dataclass(slots=True)
 class Meter:
-    """Keeps what a soak's programs have used. Made when the soak begins: nothing before counts."""
+    """Collects resource usage samples. Outlast's CPU time is counted from when the meter is created."""
 
     samples: list[Sample] = field(default_factory=list)
     _before_s: float = field(default_factory=lambda: own_usage().cpu_s)
 
     async def look(self, load: Load) -> None:
-        """Take a sample; what cannot be asked is left out of it. One short program on the clients' host."""
+        """Take a sample, without any worker that cannot be measured. This runs a short command on the client host."""
         own = own_usage()
         used = {TOOL: Usage(own.cpu_s - self._before_s, own.rss_bytes), **await load.usage()}
         self.samples.append(Sample(now_ns(), used))
 
     def figures(self, start_ns: int, pace: float) -> CostFigures:
-        """Return shares of one core since start_ns and memory with its slope, of writer, readers and this program."""
+        """Return each group's CPU share since ``start_ns``, and its memory use and growth."""
         return cost_figures(self.samples, start_ns, SLOPE_LEAST_S / pace)
 
 
 @dataclass(frozen=True, slots=True)
 class MemoryFigures:
-    """Resident memory of a group of programs, MiB; slope of the later samples' trend. None: unseen."""
+    """The resident memory of a group of processes, and its trend in the later samples. None means not measured."""
 
     first_mib: float | None
     last_mib: float | None
     slope_mib_per_h: float | None
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
         return {
             "first_mib": self.first_mib,
             "last_mib": self.last_mib,
@@ -65,9 +64,12 @@ class MemoryFigures:
 
 @dataclass(frozen=True, slots=True)
 class CostFigures:
-    """What writer, readers and this tool cost. cpu_share: of one core, writer and readers together; shares: each.
+    """The resource usage of the writer, the readers and Outlast itself. None means not measured.
 
-    All by group; None where nothing was seen.
+    Attributes:
+        cpu_share: The fraction of one core that the writer and the readers used together.
+        shares: The fraction of one core that each group used.
+        memory: The memory use of each group.
     """
 
     cpu_share: float | None
@@ -75,7 +77,6 @@ class CostFigures:
     memory: Mapping[str, MemoryFigures]
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
         return {
             "cpu_share": self.cpu_share,
             **{f"{name}_cpu_share": share for name, share in self.shares.items()},
@@ -84,9 +85,9 @@ class CostFigures:
 
 
 def cost_figures(samples: list[Sample], start_ns: int, least_s: float = SLOPE_LEAST_S) -> CostFigures:
-    """Return what each group of programs costs. Pure.
+    """Compute the resource usage of each group of processes from the samples.
 
-    Slopes are of the samples after the first half, None where these last less than least_s.
+    Memory growth is fitted to the second half of the samples. It is None if those span less than ``least_s``.
     """
     shares: dict[str, float | None] = {}
     memory: dict[str, MemoryFigures] = {}
@@ -119,10 +120,10 @@ def _group(name: str) -> str:
 
 def _slope_per_h(sizes: list[tuple[int, float]], least_s: float) -> float | None:
     found = trend(sizes, least_s)
-    return None if found is None else round(found.slope * 3600, 3) + 0.0  # never -0.0
+    return None if found is None else round(found.slope * 3600, 3) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
 
 
 def own_usage() -> Usage:
-    """Return what this program itself has used: processor time of all its threads, resident memory now."""
+    """Return this process's CPU time, over all threads, and its current resident memory."""
     spent = resource.getrusage(resource.RUSAGE_SELF)
     return Usage(spent.ru_utime + spent.ru_stime, own_resident_bytes())

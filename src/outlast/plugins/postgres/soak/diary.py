@@ -1,10 +1,10 @@
-"""The soak's files and what it says: exact lines, written as they happen, so that they are there however it ends.
+"""Writes the soak's log files. Each line is written immediately, so the logs are complete even after a crash.
 
-    test-<ts>.log        every line, as on the screen
-    results-<ts>.log     the node lines of every validation
-    failovers-<ts>.log   one line a promotion
-    row-counts-<ts>.csv  one row a validation
-    summary-report.txt   at the end: configuration, criteria, results, failovers
+    test-<ts>.log        every line that is shown on the screen
+    results-<ts>.log     the line for each node from every validation
+    failovers-<ts>.log   one line for each promotion
+    row-counts-<ts>.csv  one row for each validation
+    summary-report.txt   written at the end: configuration, criteria, results and failovers
 
 The file names and line formats are stable, because scripts parse them.
 """
@@ -28,9 +28,11 @@ Screen = Callable[[str], None]
 
 
 class Diary:
-    """Writes the files of one soak. folder: made when it is not there. screen: shows each line as well.
+    """Writes the log files of one soak. Raises ConfigError if the directory is not writable.
 
-    Raises ConfigError when the folder can't be written to.
+    Args:
+        folder: The log directory, which is created if necessary.
+        screen: Is called with each log line, to display it.
     """
 
     def __init__(self, folder: Path, nodes: int, screen: Screen) -> None:
@@ -78,18 +80,18 @@ class Diary:
             file.close()
 
     def line(self, message: str, level: str = "INFO") -> None:
-        """Say and write one line. level: INFO, FAILOVER, REPORT, SUCCESS or WARNING."""
+        """Display and log one line. ``level`` is INFO, FAILOVER, REPORT, SUCCESS or WARNING."""
         entry = f"[{datetime.now():%H:%M:%S}] [{level}] {message}"
         self._screen(entry)
         self._open["log"].write(entry + "\n")
 
     def node(self, line: str) -> None:
-        """Say a node's counts; they go to the results, too."""
+        """Log a node's row counts, and add them to the results file."""
         self.line(line, "REPORT")
         self._open["results"].write(line + "\n")
 
     def promoted(self, node: str) -> None:
-        """Note a promotion."""
+        """Log a promotion, and add it to the failovers file."""
         self.line(f"✓ {node} promoted to primary", "FAILOVER")
         self._open["failovers"].write(f"{datetime.now():%Y-%m-%d %H:%M:%S} - Promoted {node} to primary\n")
 
@@ -102,21 +104,21 @@ class Diary:
         healthy: int,
         status: str,
     ) -> None:
-        """Add a row of counts; a node that did not answer has none."""
+        """Append a row to the CSV file. The cell of a node that did not respond is left blank."""
         row = [f"{datetime.now():%Y-%m-%d %H:%M:%S}", int(elapsed_s), takeovers, _blank(total)]
         self._rows.writerow([*row, *(_blank(count) for count in nodes), healthy, status])
 
     def summary(self, lines: Sequence[str]) -> None:
-        """Write the summary report, in place of any earlier one."""
+        """Write the summary report, replacing any earlier one."""
         self.files["summary"].write_text("\n".join(lines) + "\n", encoding="utf-8")
 
     def written(self, kind: str) -> list[str]:
-        """Return the lines of one of the files so far."""
+        """Return the lines written so far to the file ``files[kind]``."""
         return self.files[kind].read_text(encoding="utf-8").splitlines()
 
 
 def node_line(name: str, counts: tuple[int, int, int, int] | None) -> str:
-    """Return a node's line of a validation report; counts: total, inserts, updates, deletes."""
+    """Format a node's line in a validation report. ``counts`` are the total, inserts, updates and deletes."""
     total, inserts, updates, deletes = ("ERROR",) * 4 if counts is None else map(str, counts)
     return f"{name} | Total: {total} | Inserts: {inserts} | Updates: {updates} | Deletes: {deletes}"
 

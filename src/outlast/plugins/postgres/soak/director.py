@@ -1,4 +1,4 @@
-"""Drives a soak through the run loop: each step at its time, logged line by line, with a verdict however it ends."""
+"""Runs a soak in the run loop: executes and logs each scheduled step, and gives a verdict even after an early end."""
 
 from __future__ import annotations
 
@@ -40,14 +40,14 @@ from outlast.systems.wait import wait_until_ready
 from outlast.units import NS_PER_S
 
 PREPARE_S: Final = 15.0
-"""How long before its turn a node that may not lead is made eligible: a manager's slowest round and a little."""
+"""How long before its turn an ineligible node is made eligible. This is a little more than a manager's slowest loop."""
 
 TICK_S: Final = 1.0
 OBSERVATIONS_A_NODE: Final = 3600
-"""How many observations of a state that does not change are kept, so that memory does not grow with the duration."""
+"""About how many observations of an unchanged node are kept, so that memory does not grow with the duration."""
 
 OVERRUN_MAX_S: Final = 60.0
-"""What was due within the duration and had to wait for a slow recovery is still done, until so long after it."""
+"""How long after the planned end a step may still start, if a slow recovery delayed it."""
 
 EARLY_RECOVERY_S: Final = 15.0
 SETTLE_S: Final = 120.0
@@ -58,7 +58,7 @@ Progress = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class _Due:
-    """Something that is due. kind: prepare, readers, failover, validation; in this order at the same time."""
+    """A scheduled step. ``kind`` is one of ``_ORDER``, which also orders steps that are due at the same time."""
 
     at_s: float
     kind: str
@@ -69,7 +69,7 @@ _ORDER: Final = ("prepare", "readers", "failover", "validation")
 
 
 class Director(RunDriver):
-    """One soak. progress: shows the status line; all other lines go to the diary."""
+    """Runs one soak. ``progress`` displays the status line, and all other output goes to ``diary``."""
 
     def __init__(
         self,
@@ -83,9 +83,7 @@ class Director(RunDriver):
         self._times = times
         self._diary = diary
         self._progress = progress
-        self._request = replace(
-            request, say=lambda _text: None
-        )  # what is said goes to the diary, in its own words
+        self._request = replace(request, say=lambda _text: None)  # The soak logs its own messages instead.
         self._rotation = Rotation(cluster, diary.line, diary.promoted)
         self._observer = Observer(cluster, max(1.0, times.duration_s / OBSERVATIONS_A_NODE))
         self._folder = request.new_folder(NAME)
@@ -102,24 +100,25 @@ class Director(RunDriver):
         self._figures: figures.SoakFigures | None = None
 
     async def run(self) -> RunResult:
-        """Run it to its end, or to where it was stopped, and store it; the verdict then is ``fail``.
+        """Run the soak and store its result. A soak that is stopped early is stored with the verdict ``fail``.
 
-        Raises ConfigError and UnavailableError, before anything is touched, when it can't be run here; ClusterError
-        when the cluster is not healthy to begin with.
+        Raises:
+            ConfigError, UnavailableError: The soak cannot run here. Nothing has been changed yet.
+            ClusterError: The cluster is not healthy at the start.
         """
         cluster = self._cluster
         await wait_until_ready(cluster, SETTLE_S)
         primary = self._first_primary = (await cluster.view()).primary or cluster.spec.primary().name
         nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
         targets = rotation(nodes, primary, len(self._times.failovers()))
-        # A cluster that guards itself allows a switchover at most, never a forced promotion.
+        # A cluster that restricts faults allows at most a switchover, never a forced promotion.
         is_guarded = isinstance(cluster, GuardsFaults)
         self._targets = (ANY_STANDBY,) * len(targets) if is_guarded else targets
         drill = soak_drill(self._times, self._targets, self._request.drill_overrides)
         # A drill's failover refuses a read-only node, but the rotation makes that node eligible for its turn.
         prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster, check_timeline=is_guarded)
         if isinstance(cluster, ConfinesLoad):
-            await cluster.prepare_load()  # a missing privilege is a refusal, not a soak that failed
+            await cluster.prepare_load()  # Report a missing privilege as an error, not as a failed soak.
             await _require_positions(cluster, primary)
         self._subject = ClusterSubject(cluster, prepared, self._request, self._folder, self._observer)
         self._open(primary, self._targets)
@@ -147,17 +146,17 @@ class Director(RunDriver):
         return self._start_ns
 
     async def drive(self) -> None:
-        """Carry the schedule out."""
+        """Execute the scheduled steps, then wait until the duration is over."""
         _writer, reader = self._subject.prepared.drill.workloads()
         for due in self._schedule(self._targets):
             await self._wait(due.at_s)
             if self._elapsed_s() >= self._times.duration_s + OVERRUN_MAX_S:
-                break  # what did not come to its time is missing in the count
+                break  # The criteria report the skipped steps as missing.
             await self._do(due, reader)
         await self._wait(self._times.duration_s)
 
     def is_judged_after(self, error: BaseException) -> bool:
-        """Return True for an interruption and for Outlast's errors: hours of a soak are worth a verdict."""
+        """Return True for an interruption or an OutlastError, so that hours of soaking still produce a verdict."""
         if isinstance(error, OutlastError):
             self._ended = f"ended early: {error.message}"
         elif isinstance(error, asyncio.CancelledError) and (task := asyncio.current_task()) is not None:
@@ -197,7 +196,9 @@ class Director(RunDriver):
 
     async def _do(self, due: _Due, reader: WorkloadSpec) -> None:
         if due.kind == "prepare":
-            with contextlib.suppress(ClusterError):  # tried again, and told, when its turn comes
+            with contextlib.suppress(
+                ClusterError
+            ):  # This is retried at the node's turn, and an error is reported then.
                 await self._rotation.prepare(due.target)
         elif due.kind == "readers":
             await self._subject.load.start((reader,))
@@ -220,7 +221,7 @@ class Director(RunDriver):
                 self._diary.line(record.evidence, "WARNING")
         else:
             self._diary.line(f"⚠ {due.target} was not promoted: {record.evidence}", "WARNING")
-        with contextlib.suppress(ClusterError):  # tried again at the end
+        with contextlib.suppress(ClusterError):  # This is retried at the end.
             await self._rotation.put_back(but=(due.target,))
 
     async def _validate(self) -> None:
@@ -229,9 +230,9 @@ class Director(RunDriver):
         self._report(at_s, await self._validator.look())
 
     async def _last_look(self) -> None:
-        """Look once more when nothing is written any more, and tell only of what is wrong or cannot be read.
+        """Validate once more after the writes have stopped, and report the result only if there is a problem.
 
-        The final read finds that too; the rows of a damaged page it cannot name.
+        The final read detects the same problems, but it cannot identify the rows on a damaged page.
         """
         at_s = self._elapsed_s()
         try:
@@ -242,7 +243,7 @@ class Director(RunDriver):
             self._report(at_s, look)
 
     def _report(self, at_s: float, look: Validation) -> None:
-        """Keep what was seen, and tell it."""
+        """Record a validation and log its report."""
         self._looks.append((at_s, look))
         say, left = self._diary.line, max(0.0, self._times.duration_s - at_s)
         say(f"--- VALIDATION REPORT (Elapsed: {at_s:.0f}s / Remaining: {left:.0f}s) ---", "REPORT")
@@ -261,7 +262,7 @@ class Director(RunDriver):
         self._diary.counts(at_s, taken, total, totals, look.healthy, "SYNC" if look.ok else "LAG")
 
     async def _wait(self, at_s: float) -> None:
-        """Wait until so many seconds after the start; the line that changes goes on changing."""
+        """Wait until ``at_s`` seconds after the start, and keep the status line up to date meanwhile."""
         deadline = self._start_ns + int(at_s * NS_PER_S)
         while (left_s := seconds_until(deadline)) > 0:
             self._tick()
@@ -278,7 +279,7 @@ class Director(RunDriver):
         return seconds_between(self._start_ns, now_ns())
 
     async def stop_load(self) -> None:
-        """Stop the clients, and forbid again the promotions that were allowed for one turn."""
+        """Stop the clients, and make the temporarily eligible nodes ineligible again."""
         if self._subject.load.running:
             await self._meter.look(self._subject.load)
             await self._subject.load.stop()
@@ -293,7 +294,7 @@ class Director(RunDriver):
     async def _ill(self) -> tuple[str, ...]:
         return not_healthy(await self._cluster.view(), (node.name for node in self._cluster.spec.nodes))
 
-    # what is said
+    # Reporting
 
     def _open(self, primary: str, targets: Sequence[str]) -> None:
         times, say = self._times, self._diary.line
@@ -317,7 +318,7 @@ class Director(RunDriver):
             )
 
     def _more(self, history: History, counted: figures.Counted) -> tuple[list[Finding], dict[str, JSON]]:
-        """Return the criteria and figures that are a soak's own."""
+        """Return the soak's own findings and figures."""
         without_reads, with_reads = figures.writer_latencies(history, counted.readers_ns)
         self._figures = figures.SoakFigures(
             times=self._times,
@@ -335,14 +336,14 @@ class Director(RunDriver):
         return figures.criteria(counted, history.faults), {"soak": self._figures.to_document()}
 
     def _last_primary(self, history: History) -> str | None:
-        """Return who led at the end: whom the final read read, else whom the last look that saw one saw."""
+        """Return the primary at the final read, or else at the last validation that found one."""
         if history.final is not None:
             return history.final.primary
         return next((look.primary for _, look in reversed(self._looks) if look.primary is not None), None)
 
 
 async def _require_positions(cluster: Cluster, primary: str) -> None:
-    """Raise UnavailableError if the servers refuse the WAL positions at which a soak compares them."""
+    """Raise UnavailableError if this user cannot read the WAL positions that a soak needs to compare nodes."""
     assert isinstance(cluster, HasServers)
     async with await cluster.connect(primary, timeout_s=SETTLE_S) as connection:
         refused = await find_refused(connection) & {*POSITIONS, TIMELINES, "pg_current_wal_insert_lsn()"}

@@ -1,4 +1,4 @@
-"""Figures and criteria of a soak, from its history and from what its director counted."""
+"""Computes a soak's measurements and pass criteria from its history and from the director's counts."""
 
 from __future__ import annotations
 
@@ -32,9 +32,14 @@ FloatArray = NDArray[np.float64]
 
 @dataclass(frozen=True, slots=True)
 class Counted:
-    """What the director counted. readers_ns: when the read load ran, 0 when it never did. ended: "" or why early.
+    """What the director recorded during a soak.
 
-    validations: (seconds since the start, what was seen). ill: nodes not healthy at the end. ran_s: of the load.
+    Attributes:
+        validations: Each validation, with its time in seconds since the start.
+        ill: The nodes that were unhealthy at the end.
+        readers_ns: When the read load started, or 0 if it never did.
+        ran_s: How long the workload ran.
+        ended: Why the soak ended early, or "".
     """
 
     times: SoakTimes
@@ -48,10 +53,18 @@ class Counted:
 
 @dataclass(frozen=True, slots=True)
 class FailoverFigures:
-    """One failover. at_s: from the start of the load, when it was asked for. source, to: nodes. done: whether it was.
+    """The measurements of one failover. A duration is None if the event was not observed.
 
-    promoted_s: until the new primary led. outage_s: the longest time without an ack that survived, from its start to
-    the next one's. catch_up_s: until every node had replayed what the new primary had written. None: never so.
+    Attributes:
+        at_s: When the failover was requested, relative to the start of the workload.
+        source: The old primary.
+        to: The node to promote.
+        done: Whether the promotion succeeded.
+        promoted_s: The time until the new primary was promoted.
+        outage_s: The longest time without an acknowledged write that survived, between the start of this
+            failover and the start of the next.
+        catch_up_s: The time until every node had caught up with the new primary.
+        connect_outage_s: The longest time in which new connections failed.
     """
 
     at_s: float
@@ -65,7 +78,6 @@ class FailoverFigures:
     connect_outage_s: float | None = None
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
         return {
             "at_s": self.at_s,
             "from": self.source,
@@ -81,7 +93,7 @@ class FailoverFigures:
 
 @dataclass(frozen=True, slots=True)
 class WriterLatency:
-    """The writer's inserts apart from failovers: percentiles in ms, None without one, and how many there were."""
+    """The latency of the writer's inserts outside failovers. The percentiles are None if there are no samples."""
 
     p50_ms: float | None
     p99_ms: float | None
@@ -90,10 +102,16 @@ class WriterLatency:
 
 @dataclass(frozen=True, slots=True)
 class SoakFigures:
-    """What a soak has measured and no criterion holds. reads: by node. files: by kind. ended: why early, or None.
+    """The measurements of a soak that are reported but have no pass criterion.
 
-    without_reads, with_reads: the writer's latency before and after the read load had begun. first_primary,
-    last_primary: who led at the start and at the end, None where nobody was seen to.
+    Attributes:
+        ended: Why the soak ended early, or None.
+        first_primary: The primary at the start.
+        last_primary: The primary at the end, or None if none was observed.
+        without_reads: The writer's latency before the read load started.
+        with_reads: The writer's latency after the read load started.
+        reads: The number of successful reads on each node.
+        files: The path of each log file, by kind.
     """
 
     times: SoakTimes
@@ -109,7 +127,6 @@ class SoakFigures:
     files: Mapping[str, str]
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
         writer: dict[str, JSON] = {}
         for name, latency in (("without_reads", self.without_reads), ("with_reads", self.with_reads)):
             writer[f"p50_ms_{name}"] = latency.p50_ms
@@ -135,7 +152,7 @@ def failover_figures(history: History) -> tuple[FailoverFigures, ...]:
     """Return the figures of each failover, in order. O(failovers × ops)."""
     figures = []
     ends = [fault.started_ns for fault in history.faults[1:]] + [history.end_ns]
-    for fault, end_ns in zip(history.faults, ends, strict=False):  # without faults there is one end too many
+    for fault, end_ns in zip(history.faults, ends, strict=False):  # Without faults, ends is longer.
         part = replace(history, faults=(fault,), end_ns=max(end_ns, fault.started_ns + 1))
         gap = longest_gap(part, INSERT) if len(acked(history.ops, INSERT)) else None
         connect_gap = longest_connect_gap(part)
@@ -170,7 +187,7 @@ def reads_by_node(history: History) -> dict[str, int]:
 
 
 def writer_latencies(history: History, readers_ns: int) -> tuple[WriterLatency, WriterLatency]:
-    """Return the writer's latency without and with the read load. readers_ns: when that began, 0 when it never did."""
+    """Return the writer's latency before and after the read load started at ``readers_ns`` (0 if it never did)."""
     ops = history.ops
     calm = acked(ops, INSERT)
     calm = calm[outside(ops.invoke_ns[calm], fault_windows(history))]
@@ -187,7 +204,7 @@ def writer_latencies(history: History, readers_ns: int) -> tuple[WriterLatency, 
 
 
 def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
-    """Return the criteria that the history alone can't tell."""
+    """Evaluate the criteria that cannot be checked from the history alone."""
     looks = counted.validations
     planned = len(counted.times.validations())
     due = len(counted.times.failovers())
@@ -241,7 +258,7 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
             limit=0,
             evidence=tuple(evidence[:EVIDENCE_MAX]),
         ),
-        # Somebody's Ctrl-C is not the machine's slowness, which may excuse a run that was too short.
+        # Overload can excuse a run that was too short, but not one that the user interrupted.
         *([Finding("ended_early", Verdict.FAIL, INTERRUPTED)] if counted.ended == INTERRUPTED else []),
     ]
 
@@ -256,7 +273,7 @@ def _least(
 
 
 def validation_document(at_s: float, look: Validation) -> dict[str, JSON]:
-    """Return one validation as it is stored and printed."""
+    """Return a validation in its JSON form."""
     return {
         "at_s": round(at_s, 3),
         "primary": look.primary,

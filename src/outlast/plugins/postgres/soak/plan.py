@@ -1,4 +1,4 @@
-"""What a soak will do and when: decided before it starts, from its intervals and the node that leads."""
+"""Plans a soak's schedule before it starts, from its intervals and the current primary."""
 
 from __future__ import annotations
 
@@ -22,21 +22,24 @@ INTERVAL_MIN_S: Final = 1.0
 FAILOVER_INTERVAL_MIN_S: Final = 5.0
 ALONE_SHARE: Final = 0.4
 ALONE_MAX_S: Final = 60.0
-"""The writer writes alone, without the read load, for this share of the time before the first failover, at most that
-long: what the readers cost it is measured against this."""
+"""The writer runs without the read load for ``ALONE_SHARE`` of the time before the first failover, up to this limit.
+
+That period is the baseline for measuring how much the readers slow the writer down.
+"""
 
 PACE_A_CLIENT: Final = 5
-"""A client of the writer can keep up with so many times its pace; more need more clients."""
+"""The multiple of the writer's normal rate that one client can sustain. A higher pace needs more clients."""
 
 _OURS: Final = ("duration", "until", "timeline", "workload", "name")
-"""Settings of a drill that are the soak's own flags."""
+"""The drill settings that the soak determines itself, and that ``--set`` therefore cannot override."""
 
 
 @dataclass(frozen=True, slots=True)
 class SoakTimes:
-    """When things happen. All in seconds; the intervals repeat until the duration is over.
+    """The timing of a soak. The intervals repeat until the duration is over.
 
-    pace: how many times as fast as it should the writer writes; above 1, minutes stand for hours.
+    Attributes:
+        pace: A multiplier for the writer's rate. With a high value, a short soak writes as much as a long one.
     """
 
     duration_s: float = 1800.0
@@ -46,7 +49,7 @@ class SoakTimes:
 
     @classmethod
     def asked(cls, duration_s: float, failover_interval_s: float, validation_interval_s: float) -> SoakTimes:
-        """Return the times that a person asked for. Raises ConfigError naming the flag that is out of bounds."""
+        """Validate the times that the user requested. Raises ConfigError with the option that is out of range."""
         times = cls(duration_s, failover_interval_s, validation_interval_s)
         limits = (
             ("--duration", duration_s, DURATION_MIN_S),
@@ -64,11 +67,11 @@ class SoakTimes:
         return times
 
     def failovers(self) -> tuple[float, ...]:
-        """Return when failovers are due: at the end of each interval that ends before the soak does."""
+        """Return the times of the failovers: every multiple of the interval before the end of the soak."""
         return _multiples(self.failover_interval_s, self.duration_s)
 
     def validations(self) -> tuple[float, ...]:
-        """Return when validations are due, likewise; one more comes at the end."""
+        """Return the times of the periodic validations. One more validation runs at the end."""
         return _multiples(self.validation_interval_s, self.duration_s)
 
     def readers_s(self) -> float:
@@ -82,9 +85,9 @@ def _multiples(interval_s: float, until_s: float) -> tuple[float, ...]:
 
 
 def rotation(nodes: Sequence[str], leader: str, count: int) -> tuple[str, ...]:
-    """Return the nodes that are promoted in turn, count of them: those after the leader, round and round.
+    """Return the next ``count`` nodes to promote, in round-robin order, starting after ``leader``.
 
-    Raises ConfigError when there is nobody to promote.
+    Raises ConfigError if there is no node to promote.
     """
     others = len(nodes) - (leader in nodes)
     if count and not others:
@@ -94,9 +97,10 @@ def rotation(nodes: Sequence[str], leader: str, count: int) -> tuple[str, ...]:
 
 
 def soak_drill(times: SoakTimes, targets: Sequence[str], overrides: Sequence[str] = ()) -> DrillSpec:
-    """Return the soak as a drill, as it is stored and judged. overrides: --set of a drill's keys.
+    """Return the drill that represents the soak when it is stored and checked. Raises ConfigError.
 
-    Raises ConfigError.
+    Args:
+        overrides: The ``--set`` arguments that apply to the drill.
     """
     for text in overrides:
         key = text.partition("=")[0].partition(".")[0]
@@ -143,10 +147,14 @@ def _writer(pace: float) -> dict[str, JSON]:
 
 
 def check_settings(times: SoakTimes, overrides: Sequence[str]) -> None:
-    """Raise ConfigError, before there is a lab, for a drill's settings that a soak can't have."""
+    """Raise ConfigError for drill settings that a soak does not allow. This needs no lab."""
     validate_checks(soak_drill(times, ("",) * len(times.failovers()), overrides))
 
 
 def promotable(spec: ClusterSpec, can_change: bool) -> tuple[str, ...]:
-    """Return the nodes of a rotation, in order; read-only ones only where they can be made eligible."""
+    """Return the nodes in the rotation, in order.
+
+    Read-only nodes are included only if ``can_change``, which means that they can be made eligible for
+    promotion.
+    """
     return tuple(node.name for node in spec.nodes if can_change or node.role != "read-only")

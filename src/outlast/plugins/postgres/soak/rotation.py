@@ -1,4 +1,4 @@
-"""Moves the primary to the next node of the rotation, one that may not lead included: for its turn alone."""
+"""Promotes the next node in the rotation. A node that is not eligible for promotion is made eligible for its turn."""
 
 from __future__ import annotations
 
@@ -24,8 +24,13 @@ MOVE_S: Final = 60.0
 
 @dataclass(slots=True)
 class Rotation:
-    """The turns of one cluster. promoted: is told of a node as soon as it leads. borrowed: nodes that may lead only
-    because it is their turn."""
+    """Rotates the primary of one cluster.
+
+    Attributes:
+        say: Logs a message at a level.
+        promoted: Is called with a node's name as soon as it has been promoted.
+        borrowed: The nodes that are temporarily eligible for promotion.
+    """
 
     cluster: Cluster
     say: Callable[[str, str], None]
@@ -33,7 +38,7 @@ class Rotation:
     borrowed: list[str] = field(default_factory=list)
 
     async def prepare(self, target: str) -> None:
-        """Let a node lead that may not, ahead of its turn. Raises ClusterError."""
+        """Make a node temporarily eligible for promotion, if it is not eligible already. Raises ClusterError."""
         if not isinstance(self.cluster, HasCandidates) or await self.cluster.is_candidate(target):
             return
         await self.cluster.set_candidate(target, True)
@@ -41,7 +46,10 @@ class Rotation:
         self.say(f"{target} is temporarily eligible for promotion", "INFO")
 
     async def put_back(self, *, but: tuple[str, ...] = ()) -> None:
-        """Forbid again what was allowed for a turn, for all nodes but some. Raises ClusterError at the end."""
+        """Make the temporarily eligible nodes ineligible again, except for those in ``but``.
+
+        If that fails for a node, the others are still tried before ClusterError is raised.
+        """
         trouble = ""
         assert isinstance(self.cluster, HasCandidates) or not self.borrowed
         for node in [name for name in self.borrowed if name not in but]:
@@ -57,9 +65,10 @@ class Rotation:
             raise ClusterError(trouble)
 
     async def turn(self, target: str, planned_ns: int) -> FaultRecord:
-        """Promote target and return once every node has caught up with it. What went wrong is in the record.
+        """Promote ``target``, and wait until every node has caught up with it. Errors are returned in the record.
 
-        A manager that refuses is asked again, for up to MOVE_S: after the failover before, it may still be busy.
+        If the manager rejects the request, it is sent up to ``TRIES`` times within ``MOVE_S``, because the
+        manager may still be busy with the previous failover.
         """
         cluster = self.cluster
         assert isinstance(cluster, Switchable)
@@ -69,7 +78,7 @@ class Rotation:
         started = now_ns()
 
         def record(led_ns: int | None, healed: int | None, bit: bool, evidence: str) -> FaultRecord:
-            # Told everywhere by when it was asked for: how long it took to lead is a figure of its own.
+            # The record is dated by the request. The time that the promotion took is a separate figure.
             led = {} if led_ns is None else {"promoted_s": round(seconds_between(started, led_ns), 3)}
             return FaultRecord(
                 FAULT, (target,), planned_ns, started, started, healed, bit, evidence, {**params, **led}
@@ -96,7 +105,7 @@ class Rotation:
         return record(promoted, now_ns(), True, evidence)
 
     async def _move(self, cluster: Switchable, target: str) -> str:
-        """Return the node that is to lead now."""
+        """Request the promotion, with retries, and return the node that should now be the primary."""
         deadline = scaled_deadline_ns(MOVE_S)
         for number in range(1, TRIES + 1):
             try:
@@ -113,7 +122,10 @@ class Rotation:
         return target
 
     async def _behind(self) -> str:
-        """Return "" once the cluster is whole and each node has replayed where the primary stood before we asked."""
+        """Return "" if the cluster is healthy and all nodes have reached the primary's LSN from the start of this call.
+
+        Otherwise, return the reason.
+        """
         before = await self.cluster.view()
         if before.missing or before.primary is None:
             return before.missing or "no primary"

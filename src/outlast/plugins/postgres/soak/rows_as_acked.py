@@ -1,4 +1,8 @@
-"""Rows as acknowledged: each row of the soak's table holds, on every node, what the server last said it wrote there."""
+"""Checks that every row of the soak's table, on every node, has the contents that were last acknowledged for it.
+
+The checker replays the acknowledged inserts and updates to get each row's expected hashes, and compares them
+with the hashes in the final read. Time and memory are linear in the number of operations and rows.
+"""
 
 from __future__ import annotations
 
@@ -27,8 +31,12 @@ _NOT_UPDATED: Final = 0
 
 @dataclass(frozen=True, slots=True)
 class _Known:
-    """What was last acknowledged of a row. updated: by an acknowledged update. first: its state when it was inserted,
-    None when that was not acknowledged."""
+    """The last acknowledged contents of a row.
+
+    Attributes:
+        updated: Whether an update of the row was acknowledged.
+        first: The row's state hash when it was inserted, or None if the insert was not acknowledged.
+    """
 
     number: int
     fixed: int
@@ -39,7 +47,7 @@ class _Known:
 
 @dataclass(frozen=True, slots=True)
 class _Row:
-    """What the final read found of a row. updated_us: when it says that it was updated, 0 never, −1 nonsense."""
+    """A row in the final read. ``updated_us`` is its update time, or 0 if it was never updated, or -1 if invalid."""
 
     number: int
     fixed: int
@@ -49,12 +57,18 @@ class _Row:
 
 @dataclass(frozen=True, slots=True)
 class RowsAsAcked:
-    """Compares hashes of rows: those in the acknowledgements, those before each update, those of the final read.
+    """Compares the row hashes in the acknowledgements with those before each update and those in the final read.
 
-    Anomalies: ``altered``, a row that holds what nobody acknowledged; ``foreign``, one that nobody wrote; ``stale``,
-    one without its acknowledged update; ``missing``, one that is gone from a node. An update whose end is unknown may
-    have taken up to UPDATE_ROWS rows that said INSERT, all at one moment; such rows are no anomaly. Nodes whose table
-    hashes as the primary's are as the primary.
+    The anomalies are:
+
+    - ``altered``: a row has contents that were never acknowledged.
+    - ``foreign``: the workload did not write the row.
+    - ``stale``: a row lacks an acknowledged update.
+    - ``missing``: an acknowledged row is absent from a node.
+
+    An indeterminate update may have changed up to ``UPDATE_ROWS`` rows of type INSERT, all with the same
+    timestamp. Such rows are not anomalies. A node whose table has the same hash as the primary's is assumed to
+    have the same rows.
     """
 
     workload: str = INSERT
@@ -63,9 +77,9 @@ class RowsAsAcked:
     name: ClassVar[str] = "rows_as_acked"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of wrong rows, over all nodes, as value. O(rows) time and memory.
+        """Count the anomalous rows on all nodes. O(rows) time and memory.
 
-        INVALID when nothing was acknowledged, UNKNOWN without a final read.
+        The verdict is INVALID if nothing was acknowledged, and UNKNOWN without a final read.
         """
         if not len(acked(history.ops, INSERT)):
             return nothing_acknowledged(self.name, self.limit)
@@ -122,7 +136,7 @@ class RowsAsAcked:
 
 
 def _acknowledged(history: History) -> tuple[dict[int, _Known], list[Evidence]]:
-    """Return what was last acknowledged of each row by id, and where an update found a row changed before it."""
+    """Return each row's last acknowledged contents by ID, and evidence of rows that changed before their update."""
     ops = history.ops
     known: dict[int, _Known] = {}
     broken = []
@@ -149,9 +163,12 @@ def _acknowledged(history: History) -> tuple[dict[int, _Known], list[Evidence]]:
 
 @dataclass(frozen=True, slots=True)
 class _Judge:
-    """One node's rows against what is known. node: its name, or the names of all that hold the same.
+    """Compares one node's rows with the acknowledged contents.
 
-    possible: numbers of inserts whose end is unknown.
+    Attributes:
+        node: The node's name, or the names of all nodes that have these rows.
+        possible: The row numbers of the inserts that may have taken effect without being acknowledged.
+        unknown_updates: The number of such updates.
     """
 
     node: str
@@ -161,7 +178,12 @@ class _Judge:
     unknown_updates: int
 
     def found(self, primary: dict[int, _Row] | None) -> list[tuple[str, Evidence]]:
-        """Return what is wrong. primary: the primary's rows, for those that nothing was acknowledged of."""
+        """Return the type and evidence of each anomaly.
+
+        Args:
+            primary: The primary's rows, which are the reference for rows that were never acknowledged. It is
+                None if this node is the primary.
+        """
         wrong: list[tuple[str, Evidence]] = []
         old: list[tuple[str, Evidence]] = []
         doubtful: dict[int, list[int]] = {}
@@ -170,7 +192,7 @@ class _Judge:
             was = self.known.get(row_id)
             if (
                 was is None or was.first is None
-            ):  # no insert of it was acknowledged, though perhaps an update was
+            ):  # Its insert was not acknowledged, although an update may have been.
                 if row.number not in self.possible:
                     wrong.append(self._say("foreign", row_id, row.number, "was not written by the workload"))
                     continue
@@ -210,9 +232,13 @@ class _Judge:
         return wrong
 
     def _unexplained(self, groups: Iterable[list[int]]) -> list[tuple[str, Evidence]]:
-        """Return rows that say UPDATE without an acknowledged one, but for those that an unknown one explains.
+        """Report updated rows that neither an acknowledged nor an indeterminate update explains.
 
-        An update takes the oldest rows that say INSERT, so none explains a row behind one that still does.
+        An update changes the oldest rows of type INSERT, so it cannot explain rows that are newer than a row
+        that is still of that type.
+
+        Args:
+            groups: The IDs of the rows without an acknowledged update, grouped by update timestamp.
         """
         wrong = []
         left = self.unknown_updates

@@ -1,4 +1,4 @@
-"""What a soak says at its end: the final comparison, every criterion with its figure, the summary report."""
+"""The output at the end of a soak: the final comparison, the result of each criterion, and the summary report."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ WIDTH: Final = 60
 
 
 def close(diary: Diary, outcome: RunResult, cluster: Cluster, measured: SoakFigures) -> None:
-    """Say how it ended and write the summary report."""
+    """Log the soak's result, and write the summary report."""
     say = diary.line
     say(RULE)
     ended = measured.ended or ""
@@ -92,9 +92,11 @@ def close(diary: Diary, outcome: RunResult, cluster: Cluster, measured: SoakFigu
 
 
 def role_words(node: NodeSpec, first: str, last: str | None) -> str:
-    """Return what a node was at the end of the run, and at its start where that was something else.
+    """Describe a node's role at the end of the run, and also at the start if it was different.
 
-    first, last: who led then; None where nobody was seen to.
+    Args:
+        first: The primary at the start.
+        last: The primary at the end, or None if none was observed.
     """
     follows = "Read-Only" if node.role == "read-only" else "Standby"
     began, ended = ("Primary" if node.name == leader else follows for leader in (first, last))
@@ -102,7 +104,7 @@ def role_words(node: NodeSpec, first: str, last: str | None) -> str:
 
 
 def _final_lines(diary: Diary, outcome: RunResult, cluster: Cluster) -> list[str]:
-    """Say what each node held at the end, once all had replayed the same position."""
+    """Log and return each node's row count in the final read, and whether the nodes are consistent."""
     diary.line("FINAL VALIDATION", "REPORT")
     final = outcome.history.final
     held = {content.node: content for content in final.contents} if final is not None else {}
@@ -128,7 +130,7 @@ def _final_lines(diary: Diary, outcome: RunResult, cluster: Cluster) -> list[str
 
 
 def criterion_lines(checks: Sequence[CheckResult]) -> list[tuple[str, bool]]:
-    """Return each criterion as a line with its figure, limit and margin, and whether it holds."""
+    """Return a line for each criterion, with its value, limit and margin, and whether the criterion passed."""
     lines = []
     for check in checks:
         good = check.verdict is Verdict.PASS
@@ -141,7 +143,7 @@ def criterion_lines(checks: Sequence[CheckResult]) -> list[tuple[str, bool]]:
 
 
 def figure_lines(measured: SoakFigures) -> list[str]:
-    """Return the figures that no criterion holds: outages, catch-up windows, latencies, reads."""
+    """Format the measurements that have no criterion: downtime, catch-up times, latencies, reads and resource use."""
     lines = [
         f"Failover at {failover.at_s} s, {failover.source} to {failover.to}: "
         f"led after {_seconds(failover.promoted_s)}, outage {_seconds(failover.outage_s)}, "

@@ -1,13 +1,17 @@
-"""Looks at every row of every node while they are written to, with counts and hashes that the servers compute.
+"""Compares every row on every node while the writer is running, using counts and hashes that the servers compute.
 
-Nodes are never at the same point while a writer writes, so they are compared as of one moment of the primary: its
-newest row X and the newest row U that says UPDATE. Rows up to U are updated and final; those up to X keep for ever what
-never changes of a row. Each node is asked once it has replayed the primary's position of that moment. An insert or
-update whose client was cut off may still come through behind these marks, so a difference counts only when it is there
-again under new marks.
+Under load, the nodes are never at the same WAL position, so they are compared as of one moment on the primary.
+Two *marks* define that moment: the ID of the newest row, X, and the ID of the newest updated row, U. Rows up to
+U have been updated and will not change again, so all of their columns are compared. For the other rows up to X,
+only the immutable columns are compared. Each node is queried once it has replayed the primary's WAL position at
+that moment, which costs one table scan on each node.
 
-That they hold the same is not enough: a row that is changed on the primary is changed on all of them. So what the
-primary has is held, at each look, against what was acknowledged so far (``acked``).
+An insert or update whose client was disconnected can still commit below the marks. A difference therefore
+counts only if it persists when the validation is repeated with new marks.
+
+Agreement between the nodes is not enough, because a row that is altered on the primary is altered on all of
+them. Each validation therefore also compares the primary's rows with the writes acknowledged so far (see
+``acked``).
 """
 
 from __future__ import annotations
@@ -77,7 +81,7 @@ _BLOCK: Final = re.compile(r"block (\d+)")
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """What a node holds as of the marks: rows by what they say, and hashes of all of it."""
+    """A node's row counts by operation type, and the sums of its row hashes, as of the marks."""
 
     total: int
     inserts: int
@@ -89,9 +93,15 @@ class Counts:
 
 @dataclass(frozen=True, slots=True)
 class Validation:
-    """One look. nodes: counts by node, None where there was no answer. wrong: what differs, from other nodes or from
-    what was acknowledged, one sentence each, naming node and row. unseen: what could not be compared, and why. ill:
-    nodes that are not healthy. took_s: of the last try, from the marks to the last answer."""
+    """The result of one validation.
+
+    Attributes:
+        nodes: The counts of each node, or None for a node that did not respond.
+        wrong: One sentence for each difference between nodes or from the acknowledged writes.
+        unseen: What could not be compared, and why.
+        ill: The nodes that are unhealthy.
+        took_s: The duration of the last attempt, from reading the marks to receiving the last node's counts.
+    """
 
     primary: str | None
     nodes: Mapping[str, Counts | None]
@@ -107,18 +117,20 @@ class Validation:
 
     @property
     def is_compared(self) -> bool:
-        """Whether it says anything of every node, or that something is wrong."""
+        """Whether the validation is conclusive: it either compared every node or found a difference."""
         return bool(self.wrong) or (not self.unseen and bool(self.nodes) and all(self.nodes.values()))
 
     @property
     def ok(self) -> bool:
-        """Whether every node answered and all hold the same: what was acknowledged."""
+        """Whether every node responded, and all have exactly the acknowledged rows."""
         return self.is_compared and not self.wrong
 
 
 def not_healthy(view: ClusterView, names: Iterable[str]) -> tuple[str, ...]:
-    """Return the nodes whose server or manager does not answer. A standby that its primary does not tell of, perhaps
-    because there is none, is well as long as both do."""
+    """Return the nodes whose server or manager does not respond.
+
+    If both respond, a standby counts as healthy even if the primary does not list it or there is no primary.
+    """
     nodes = [view.node(name) for name in names]
     return tuple(
         node.name for node in nodes if not node.healthy and (node.lsn is None or node.state == "unreachable")
@@ -127,14 +139,14 @@ def not_healthy(view: ClusterView, names: Iterable[str]) -> tuple[str, ...]:
 
 @dataclass(slots=True)
 class Validator:
-    """Asks the nodes of one cluster, over connections that it keeps. acked: what the writer's recording says."""
+    """Validates the nodes of one cluster, over persistent connections. ``acked`` tracks the acknowledged writes."""
 
     cluster: Cluster
     acked: Acked
     _connections: dict[str, Connection] = field(default_factory=dict)
 
     async def look(self) -> Validation:
-        """Return what the nodes hold; asks up to TRIES times before it calls them different. Bounded."""
+        """Validate the nodes, with up to ``TRIES`` attempts before a problem is reported. Queries have timeouts."""
         validation = await self._look()
         for _ in range(TRIES - 1):
             if validation.ok:
@@ -144,7 +156,6 @@ class Validator:
         return validation
 
     async def close(self) -> None:
-        """Close the connections."""
         for name in list(self._connections):
             await self._drop(name)
 
@@ -192,8 +203,12 @@ class Validator:
     async def _not_as_acked(
         self, primary: str, nodes: Mapping[str, Counts | None], moment: Mark
     ) -> tuple[list[str], list[str]]:
-        """Return by which rows the primary, and who holds the same, differs from what was acknowledged; and why that
-        could not be told. Where the primary did not answer, another stands for it."""
+        """Compare the primary's rows with the acknowledged writes, or another node's if the primary did not respond.
+
+        Returns:
+            The differences, which apply to all nodes with the same counts, and the errors that prevented the
+                comparison.
+        """
         node = next((name for name in (primary, *nodes) if nodes[name] is not None), None)
         held = nodes[node] if node is not None else None
         if node is None or held is None:
@@ -228,7 +243,7 @@ class Validator:
     async def _different(
         self, primary: str, nodes: Mapping[str, Counts | None], place: Mapping[str, int]
     ) -> list[str]:
-        """Name the rows by which nodes differ from what most of them hold."""
+        """Describe the rows in which nodes differ from the most common contents."""
         held = [counts for counts in nodes.values() if counts is not None]
         if len(set(held)) < 2:
             return []
@@ -246,7 +261,7 @@ class Validator:
         return said
 
     async def _left_behind(self, name: str, primary: str, place: Mapping[str, int]) -> list[str]:
-        """Name the rows by which a node that does not follow differs from the primary, as far as it got."""
+        """Describe the rows in which a lagging node differs from the primary, up to the node's own marks."""
         try:
             ((newest, updated, _),) = await self._ask(name, _OWN_MARKS)
             upto = {
@@ -255,17 +270,17 @@ class Validator:
             }
             return await self._rows_apart(name, primary, upto)
         except (psycopg.Error, OSError, TimeoutError):
-            return []  # that it does not follow is told already
+            return []  # The lag has already been reported.
 
     async def _in_damage(self, name: str, like: str, place: Mapping[str, int]) -> list[str]:
-        """Name the rows that differ on damaged pages, read as they are, where the server can make sense of them."""
+        """Describe the rows that differ on damaged pages, by reading them with checksum failures ignored."""
         try:
             await self._ask(name, _AS_THEY_ARE)
             return await self._rows_apart(name, like, place)
         except (psycopg.Error, OSError, TimeoutError):
-            return []  # that it cannot be read is told already
+            return []  # The read error has already been reported.
         finally:
-            await self._drop(name)  # nothing else is to be read so
+            await self._drop(name)  # Later queries must not ignore checksum failures.
 
     async def _rows_apart(self, name: str, like: str, place: Mapping[str, int]) -> list[str]:
         mine, theirs = [
@@ -276,7 +291,7 @@ class Validator:
         return said + ([f"and {len(ids) - NAMED_MAX} more rows on {name}"] if len(ids) > NAMED_MAX else [])
 
     async def _trouble(self, name: str, primary: str, error: BaseException) -> str:
-        """Say why a node did not answer; a damaged page is told by the rows that others hold in it."""
+        """Describe a node's error. For a damaged page, also list some of the rows that the primary has in that page."""
         trouble = f"{name}: {_words(error)}"
         block = _BLOCK.search(str(error))
         if block is None or "relation" not in str(error):
@@ -322,7 +337,7 @@ class Validator:
 
 
 def _at(query: str, place: Mapping[str, int]) -> str:
-    """Return a query with its marks; not by format, since a regular expression in it has braces of its own."""
+    """Substitute the marks into a query. ``str.format`` would fail on the braces in a regular expression."""
     for name, value in place.items():
         query = query.replace(f"{{{name}}}", str(value))
     return query
