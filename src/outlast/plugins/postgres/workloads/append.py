@@ -1,7 +1,8 @@
 """Workload ``append``: inserts uniquely numbered rows, to find committed writes that were lost.
 
-The simplest load that can lose something. Each op inserts one row in a single round trip and a transaction of
-its own, and the reply says which node, on which timeline, took it. A number is used once, whatever came of it.
+This is the simplest workload that can detect data loss. Each operation inserts one row, in one round trip and
+its own transaction. The reply identifies the node and the timeline that accepted the row. A number is never
+reused, whatever the outcome of its insert.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from outlast.workloads.base import Invocation, Options, numbered_invocations
 
 @dataclass(frozen=True, slots=True)
 class AppendWorkload(SqlWorkload):
-    """Inserts unique numbers into ``outlast_append``; their upper bits name the process that wrote them."""
+    """Inserts unique numbers into ``outlast_append``. The upper bits of a number identify the client process."""
 
     name: ClassVar[str] = "append"
     tables: ClassVar[tuple[str, ...]] = ("outlast_append",)
@@ -31,5 +32,5 @@ class AppendWorkload(SqlWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
-        """Return inserts of process << 40, process << 40 | 1, …; there is nothing to choose."""
+        """Return inserts of ``process << 40``, ``process << 40 | 1``, and so on. Nothing is random."""
         return numbered_invocations(process)

@@ -1,6 +1,6 @@
 """Workload ``bank``: transfers money between accounts, and checks that the total never changes.
 
-A read takes all balances in one statement, hence in one snapshot, at every isolation level.
+A read fetches all balances in one statement, so it sees a single snapshot at every isolation level.
 Source: Jepsen, jepsen.tests.bank.
 """
 
@@ -49,7 +49,7 @@ class BankWorkload(SqlWorkload):
     read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield transfers and reads, evenly."""
+        """Yield transfers and reads with equal probability."""
         while True:
             if options.reads_only or rng.random() < 0.5:
                 yield Invocation(NONE, [], None, Txn("read", (TxnStep(_READ, ()),), None, _read))
@@ -59,7 +59,10 @@ class BankWorkload(SqlWorkload):
 
 
 def _transfer(source: int, target: int, amount: int) -> Invocation:
-    """An overdraft gives the transfer up. The lower account comes first, so that no two transfers deadlock."""
+    """Return a transfer, which aborts if it would overdraw the source account.
+
+    The account with the lower number is updated first, so that transfers cannot deadlock.
+    """
     steps = [
         TxnStep(_TAKE, (number(source), number(amount)), needed=True),
         TxnStep(_GIVE, (number(target), number(amount)), needed=True),

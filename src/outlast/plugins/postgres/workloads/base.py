@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 READERS: Final = small_int(
     "readers", 0, "number of additional read-only clients, which may connect to any node"
 )
-"""A workload that declares this parameter gets such clients."""
+"""A workload that declares this parameter gets additional read-only clients."""
 
 
 class SqlWorkload(Workload):
@@ -35,7 +35,7 @@ class SqlWorkload(Workload):
     setup: ClassVar[tuple[str, ...]] = ()
     """Statements that run in order on the primary before the load. They remove the data of an earlier run."""
     statement: ClassVar[str] = ""
-    """What a client sends for each op. Its first two result columns are ``SERVED_BY``. Empty for transactions."""
+    """The SQL of each operation, or "" for transactions. Its first two result columns are ``SERVED_BY``."""
     tables: ClassVar[tuple[str, ...]] = ()
     """The tables that replicas must agree on."""
     values_sql: ClassVar[str] = ""
@@ -60,7 +60,7 @@ class SqlWorkload(Workload):
         return bool(self.statement) or self.is_kit
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Raise ConfigError for a stated timeout that its clients would not honour."""
+        """Raise ConfigError for a configured timeout that the clients would not honour."""
         for name, seconds in spec.timeouts.items():
             if reason := self.timeout_refusal(name, seconds):
                 raise ConfigError(f"cannot be set: {reason}", key=f"workload.{self.name}.timeouts.{name}")
@@ -87,7 +87,7 @@ class SqlWorkload(Workload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return the workers that follow the primary, those that only read, and those that are pinned to a node."""
+        """Return the configurations of the primary's clients, the read-only clients and the pinned clients."""
         from outlast.plugins.postgres.clients.sql_load import sql_configs
 
         return await sql_configs(self, context, spec, base)
@@ -145,6 +145,6 @@ class SqlWorkload(Workload):
 
 
 def refuse_tls(workload: Workload, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a cluster with TLS: for workloads whose programs are not told of its authority."""
+    """Raise UnavailableError if the cluster uses TLS. This is for programs that are not given the CA certificate."""
     if spec.tls:
         raise UnavailableError(f"the workload {workload.name} does not support TLS", hint="use --set tls=off")

@@ -49,7 +49,10 @@ class CommandWorkload(ApplicationWorkload):
         return tuple(argv)
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Also raise ConfigError for several clients. The default number cannot be told from one that was not set."""
+        """Also raise ConfigError for multiple clients.
+
+        The default number of clients is accepted, because it is indistinguishable from an unset value.
+        """
         ApplicationWorkload.check_settings(self, spec)
         if spec.clients.follow not in (1, type(spec.clients)().follow):
             raise ConfigError(
@@ -61,7 +64,7 @@ class CommandWorkload(ApplicationWorkload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return its one worker, without the timeouts that Outlast gives its own clients."""
+        """Return the single worker's configuration, without the timeouts that Outlast uses for its own clients."""
         (config,) = await ApplicationWorkload.configs(self, context, spec, base)
         return [replace(config, dsn=self._own_dsn(context.cluster, spec, config.dsn))]
 

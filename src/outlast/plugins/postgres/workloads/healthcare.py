@@ -1,8 +1,8 @@
 """Workload ``healthcare``: books appointments with audit records, and looks up patients.
 
-A write is one transaction of two rows that belong together: the appointment of some patient with some provider, and
-the log's line about it, which carries the op's number. A read looks for patients whose names begin with S. The lab
-needs the dataset: ``--set dataset=healthcare``.
+A write is one transaction that inserts two related rows: an appointment, and an audit log entry that carries
+the operation's number. A read counts the patients whose last name starts with S. The lab needs the dataset:
+``--set dataset=healthcare``.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class HealthcareWorkload(SqlWorkload):
         "JOIN appointments AS a ON a.chief_complaint = l.context->>'number' "
         f"WHERE l.action = '{ACTION}' AND a.appointment_type = '{TYPE}' ORDER BY 1"
     )
-    """A number counts only when both rows are there: half a transaction is a lost one."""
+    """A number is read back only if both of its rows exist, so a partial transaction counts as lost."""
 
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("reads_percent", 50, "percentage of operations that are reads", maximum=100),
@@ -67,7 +67,7 @@ class HealthcareWorkload(SqlWorkload):
     read_function: ClassVar[str] = READ
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield appointments and reads as the dice fall."""
+        """Yield a random mix of appointments and reads."""
         n = 0
         while True:
             if rng.random() * 100 < options.params.get("reads_percent", 50):

@@ -19,29 +19,32 @@ if TYPE_CHECKING:
 
 @runtime_checkable
 class Consumed(Protocol):
-    """A workload whose writes a consumer of logical replication follows."""
+    """A workload whose writes are streamed by a logical replication consumer."""
 
     def consumer(self, params: Mapping[str, int]) -> str:
-        """Return the module that is the consumer's program."""
+        """Return the name of the Python module that runs the consumer."""
         ...
 
 
 @runtime_checkable
 class Restricted(Protocol):
-    """A workload that not every cluster can carry."""
+    """A workload that cannot run on every cluster."""
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
-        """Raise UnavailableError when it cannot run on such a cluster. Needs no lab."""
+        """Raise UnavailableError if the workload cannot run on such a cluster. This needs no lab."""
         ...
 
 
 @runtime_checkable
 class ProgramKit(Protocol):
-    """An OwnProgram of several, built first and recorded by one process. Some may never write again after a fault."""
+    """An ``OwnProgram`` that consists of several programs, which are built first and recorded by one process.
+
+    Some of the programs may never write again after a fault.
+    """
 
     @property
     def start_timeout_s(self) -> float:
-        """How long all of them may take to have a first write acknowledged, seconds."""
+        """How long the programs may take until each has had its first write acknowledged."""
         ...
 
 

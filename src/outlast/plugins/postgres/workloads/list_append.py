@@ -1,7 +1,7 @@
 """Workload ``list-append``: transactions that append to lists and read them, checked for isolation anomalies.
 
-The sharpest probe of isolation there is: a list shows the order of all that was written to it, so the checker can
-recover who came before whom. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021).
+This is the most sensitive isolation test. A list shows the order of all writes to it, so the checker can infer
+the dependencies between transactions. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _READ: Final = f"SELECT {READ_BY}, (SELECT elements FROM outlast_list_append WHE
 
 @dataclass(frozen=True, slots=True)
 class ListAppendWorkload(SqlWorkload):
-    """Appends unique elements to lists in ``outlast_list_append``, one row a list."""
+    """Appends unique elements to lists in ``outlast_list_append``, which has one row for each list."""
 
     name: ClassVar[str] = "list-append"
     tables: ClassVar[tuple[str, ...]] = ("outlast_list_append",)
@@ -39,7 +39,7 @@ class ListAppendWorkload(SqlWorkload):
     read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield transactions of appends and reads over the keys that are live."""
+        """Yield transactions that append to and read the currently active keys."""
         return micro_op_calls(process, rng, options, "append", _step, _elements)
 
 
@@ -52,5 +52,5 @@ def _step(f: str, key: int, value: int) -> TxnStep:
 
 
 def _elements(answer: bytes | None) -> list[int]:
-    """Return the list in PostgreSQL's text, ``{1,2,3}``; a key without row is the empty list."""
+    """Parse a PostgreSQL array such as ``{1,2,3}``. A key without a row is an empty list."""
     return [int(each) for each in (answer or b"{}")[1:-1].split(b",") if each]

@@ -1,13 +1,14 @@
 """Workload ``long-fork``: checks whether two readers see two writes in opposite orders.
 
-Time is cut into slices. In each slice every writer writes a key of its own, once, and all clients read all keys of
-the slice in one snapshot. Seen from one node the reads form a chain. A primary shows commits in the order in which
-their backends wake up, a standby in the order of their records in the log, so reads of both may form a fork.
+Time is divided into slices. In each slice, every writer writes its own key once, and all clients read all of
+the slice's keys in one snapshot. The reads from a single node are totally ordered. However, a primary makes
+commits visible in the order in which their backends wake up, and a standby in WAL order, so reads from both can
+fork.
 
-With ``mixed: 1`` every other writer commits with ``synchronous_commit = local``, as an application does for what
-matters less: it is visible on the primary at once, while a write before it in the log still waits for the standby.
-That widens the gap from the time to wake a backend to a round trip.
-
+With ``mixed: 1``, every second writer commits with ``synchronous_commit = local``, as an application might for
+less important data. Such a write is visible on the primary immediately, while an earlier write in the WAL is
+still waiting for the standby. That widens the window for a fork from a backend's wake-up time to a network
+round trip.
 Source: jepsen.tests.long-fork; Kingsbury, "Amazon RDS for PostgreSQL 17.4" (Jepsen, 2025).
 """
 
@@ -58,7 +59,7 @@ class LongForkWorkload(SqlWorkload):
     read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield, in each slice, the write of this process's key if it is a writer, then reads of all its keys."""
+        """In each slice, yield one write if this process is a writer, and then reads of all of the slice's keys."""
         writers, slice_ns = options.params["writers"], options.params["slice_ms"] * _NS_PER_MS
         written = -1
         while True:

@@ -1,9 +1,11 @@
-"""What ``list-append`` and ``rw-register`` share: short random transactions over keys that come and go.
+"""Generates short random transactions over a sliding window of keys, for ``list-append`` and ``rw-register``.
 
-Elle's generator: a few keys are live at a time, each for a while, so that transactions meet on them and lists stay
-short. Which keys are live is told by the clock, so that all clients agree without talking to each other, however
-fast each of them is. Writes of a transaction are in the order of their keys, which keeps deadlocks (a second of
-waiting each) away and takes nothing from the anomalies: those come from what is read.
+As in Elle's generator, only a few keys are active at a time, so that transactions contend for them and lists
+stay short. The clock determines the active keys, so all clients agree on them without communicating, whatever
+their speed.
+
+A transaction writes its keys in ascending order. This avoids deadlocks, each of which would take a second to
+detect. It hides no anomalies, because those arise from what is read.
 """
 
 from __future__ import annotations
@@ -39,10 +41,12 @@ def micro_op_calls(
     step: Callable[[str, int, int], TxnStep],
     read: Callable[[bytes | None], object],
 ) -> Iterator[Invocation]:
-    """Yield transactions of micro-operations for ever.
+    """Yield an endless sequence of transactions of micro-operations.
 
-    write: how a write is called, ``append`` or ``w``. step: from (function, key, value) to its statement. read:
-    from what a read's statement gave to the value that the history shows.
+    Args:
+        write: The name of a write in the history, ``append`` or ``w``.
+        step: Builds the statement for a function, key and value.
+        read: Converts the result of a read statement to the value that the history records.
     """
     keys, period_ns = options.params["keys"], options.params["key_ms"] * _NS_PER_MS
     number = 0
@@ -79,5 +83,5 @@ def _text(mops: list[list[object]]) -> str:
 
 
 def number(value: int) -> bytes:
-    """Return an integer as a statement's parameter."""
+    """Encode an integer as a statement parameter."""
     return b"%d" % value

@@ -1,7 +1,7 @@
-"""Workloads ``patients`` and ``patients-read``: a clinic's single-row insert, and its search by the start of a name.
+"""Workloads ``patients`` and ``patients-read``: single-row inserts of patients, and searches by name prefix.
 
-They work on the dataset ``healthcare``. Where a cluster came up without it, an empty table of patients is made; the
-rows of an earlier run go, and nobody else's.
+Both use the ``healthcare`` dataset. If the cluster was started without it, an empty ``patients`` table is
+created. Setup deletes only the rows that an earlier run inserted.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _SETUP: Final = (
 
 @dataclass(frozen=True, slots=True)
 class PatientsWorkload(SqlWorkload):
-    """Inserts one patient an op; the record number holds the op's number, so a lost one is found by name."""
+    """Inserts one patient per operation. The record number contains the operation's number, to identify lost rows."""
 
     name: ClassVar[str] = "patients"
     _about = "inserts one patient at a time into the healthcare dataset."
@@ -51,7 +51,7 @@ class PatientsWorkload(SqlWorkload):
 
 @dataclass(frozen=True, slots=True)
 class PatientsReadWorkload(SqlWorkload):
-    """Reads all patients whose last name starts with S, every column; the op's value is its number."""
+    """Reads every column of the patients whose last name starts with S. An operation's value is its number."""
 
     name: ClassVar[str] = "patients-read"
     _about = "searches the healthcare dataset for patients by the start of their last name."
@@ -65,7 +65,7 @@ class PatientsReadWorkload(SqlWorkload):
     read_function: ClassVar[str] = name
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
-        """Yield the same read for ever."""
+        """Yield the same read endlessly."""
         number = process << PROCESS_SHIFT
         while True:
             yield Invocation(number, [])

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 FOREVER_S: Final = 864000
 _RATE_PER_S_MIN: Final = 5
 
-# pgbench's own tables, made in SQL so that they are made where and as whom all others are.
+# pgbench's standard tables. They are created in SQL so that they get the same schema and owner as all other
+# tables.
 _TABLES: Final = (
     "DROP TABLE IF EXISTS pgbench_accounts, pgbench_branches, pgbench_history, pgbench_tellers",
     "CREATE TABLE pgbench_history (tid int, bid int, aid int, delta int, mtime timestamp, filler char(22))",
@@ -43,7 +44,7 @@ _UNLESS_LOADED: Final = (
     f"DO $$ BEGIN IF to_regclass('pgbench_accounts') IS NULL THEN {'; '.join(_TABLES)}; END IF; END $$"
 )
 _KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=1"
-"""Without them, a client that waits for a reply never notices that its server has lost power."""
+"""Without keepalives, a client that waits for a reply never notices that its server has lost power."""
 
 
 def _scripts(settings: ProgramSettings) -> list[tuple[str, bytes, int]]:
@@ -109,7 +110,7 @@ class PgbenchWorkload(ApplicationWorkload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Create the tables if they are needed, and return its one worker with the scripts copied to its host."""
+        """Create the tables if needed, copy the scripts to the host, and return the single worker's configuration."""
         from outlast.plugins.postgres.clients.sql_load import create_tables
         from outlast.plugins.postgres.section import _DATA
 
@@ -125,7 +126,7 @@ class PgbenchWorkload(ApplicationWorkload):
             argv += ["-f", f"{await context.host.put(f'pgbench/{number}/{name}', text)}@{weight}"]
         if timeout := re.search(
             r"\btcp_user_timeout=[1-9]\d*", config.dsn
-        ):  # these have no environment variables
+        ):  # libpq has no environment variables for these options.
             argv.append(f"{timeout[0]} {_KEEPALIVES}")
             config = replace(config, dsn=f"{config.dsn} {_KEEPALIVES}")
         return [replace(config, argv=tuple(argv))]
@@ -159,7 +160,7 @@ class PgbenchWorkload(ApplicationWorkload):
         )
 
     def heard(self, line: str) -> Outcome | None:
-        """A line of progress is a second with transactions, or one without."""
+        """Return OK for a progress line with transactions, FAIL for one without, and None for any other line."""
         from outlast.plugins.postgres.clients._pgbench_worker import _PROGRESS
 
         progress = _PROGRESS.match(line)

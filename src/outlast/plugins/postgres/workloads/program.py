@@ -66,7 +66,7 @@ class ProgramWorkload(SqlWorkload):
             )
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
-        """Refuse every timeout but the one that libpq takes from the environment."""
+        """Refuse every timeout except ``connect``, which libpq reads from the environment."""
         if seconds is None:
             return ""
         if name != "connect":
@@ -81,7 +81,7 @@ class ProgramWorkload(SqlWorkload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Copy the program's files to the clients' host, and return its one worker."""
+        """Copy the program's files to the client host, and return the single worker's configuration."""
         from outlast.plugins.postgres.clients.own_program import CLIENTS
         from outlast.plugins.postgres.clients.program_files import stage_program
         from outlast.plugins.postgres.clients.sql_load import connected

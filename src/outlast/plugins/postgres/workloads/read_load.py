@@ -1,7 +1,8 @@
 """Workload ``read-load``: runs reporting queries on the read-only nodes.
 
-Five questions in turn about the soak's table: how many rows, the greatest and least id, rows by type, the hundred
-newest, and an aggregate over all of it; 50 ms between two.
+It cycles through five queries on the soak's table: the row count, the highest and lowest ID, the counts by
+type, the hundred newest rows, and an aggregate over all rows. By default, a client pauses for 50 ms between
+queries.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ _STEPS: Final = tuple(
 
 @dataclass(frozen=True, slots=True)
 class ReadLoadWorkload(SqlWorkload):
-    """Reads ``test_data`` on each read-only node; the table is the soak writer's."""
+    """Reads the soak writer's table, ``test_data``, on each read-only node."""
 
     name: ClassVar[str] = FUNCTION
     setup: ClassVar[tuple[str, ...]] = (f"CREATE TABLE IF NOT EXISTS {TABLE} {COLUMNS}",)
@@ -49,7 +50,7 @@ class ReadLoadWorkload(SqlWorkload):
     pinned_to_read_only: ClassVar[bool] = True
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield the questions in turn."""
+        """Yield the queries in round-robin order."""
         while True:
             for step in _STEPS:
                 yield Invocation(NONE, [], None, Txn(FUNCTION, (step,)))

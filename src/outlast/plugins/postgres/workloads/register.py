@@ -17,7 +17,7 @@ from outlast.workloads.base import Answers, Invocation, Options, Txn
 from outlast.workloads.parameters import Parameter, small_int
 
 VALUES: Final = 5
-"""How many values there are: few, so that a compare-and-set often finds what it expects."""
+"""The number of distinct values. It is small so that a compare-and-set often finds the value that it expects."""
 
 _NS_PER_MS: Final = 1_000_000
 _WRITE: Final = WRITE.format(table="outlast_register").encode()
@@ -30,8 +30,10 @@ _CAS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class RegisterWorkload(SqlWorkload):
-    """Uses registers in ``outlast_register``; a new one takes an old one's place every so often, which keeps the
-    search for a linearization short."""
+    """Operates on the registers in ``outlast_register``.
+
+    A new register regularly replaces an old one, which keeps the search for a linearization short.
+    """
 
     name: ClassVar[str] = "register"
     tables: ClassVar[tuple[str, ...]] = ("outlast_register",)
@@ -48,7 +50,7 @@ class RegisterWorkload(SqlWorkload):
     read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield reads, writes and compare-and-sets, evenly."""
+        """Yield reads, writes and compare-and-set operations with equal probability."""
         keys, period_ns = options.params["keys"], options.params["key_ms"] * _NS_PER_MS
         while True:
             key = max(0, now_ns() - options.epoch_ns) // period_ns + rng.randrange(keys)
@@ -64,12 +66,12 @@ class RegisterWorkload(SqlWorkload):
 
 
 def _read(answers: Answers) -> int | str:
-    """A read of a register that was never written saw nil, which ``[null]`` says."""
+    """Return the value that was read, or ``[null]`` for a register that was never written."""
     return "[null]" if answers[0] is None else int(answers[0])
 
 
 def _cas(key: int, expected: int, new: int) -> Invocation:
-    """A compare-and-set that found another value was served and missed: ``[expected]`` says so."""
+    """Return a compare-and-set. If it finds a different value, it completes with the value ``[expected]``."""
 
     def told(answers: Answers) -> str | None:
         return f"[{expected}]" if answers[0] is None else None

@@ -1,7 +1,7 @@
 """Workload ``rw-register``: transactions that write unique values and read them, checked for isolation anomalies.
 
-Says less than ``list-append``, since a register forgets, and does what most applications do. Source: Kingsbury and
-Alvaro, "Elle" (VLDB 2021).
+It reveals less than ``list-append``, because a write overwrites the earlier values, but it is closer to what
+most applications do. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _READ: Final = READ.format(table="outlast_rw_register").encode()
 
 @dataclass(frozen=True, slots=True)
 class RwRegisterWorkload(SqlWorkload):
-    """Writes unique values to registers in ``outlast_rw_register``, one row a register."""
+    """Writes unique values to registers in ``outlast_rw_register``, which has one row for each register."""
 
     name: ClassVar[str] = "rw-register"
     tables: ClassVar[tuple[str, ...]] = ("outlast_rw_register",)
@@ -41,7 +41,7 @@ class RwRegisterWorkload(SqlWorkload):
     read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield transactions of writes and reads over the keys that are live."""
+        """Yield transactions that write and read the currently active keys."""
         return micro_op_calls(process, rng, options, "w", _step, _value)
 
 

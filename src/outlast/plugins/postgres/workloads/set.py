@@ -15,7 +15,7 @@ from outlast.workloads.base import Answers, Invocation, Options, Txn, small_numb
 from outlast.workloads.parameters import Parameter
 
 READ_SHARE: Final = 0.05
-"""Reads are few, since each carries the whole set."""
+"""The fraction of operations that are reads. It is small because each read returns the entire set."""
 
 _ADD: Final = f"INSERT INTO outlast_set VALUES ($1::bigint) RETURNING {SERVED_BY}".encode()
 _READ: Final = f"SELECT {READ_BY}, (SELECT array_agg(element) FROM outlast_set)".encode()
@@ -38,7 +38,7 @@ class SetWorkload(SqlWorkload):
     write_function: ClassVar[str] = "add"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield adds, and a read now and then."""
+        """Yield adds, with occasional reads."""
         n = 0
         while True:
             if options.reads_only or rng.random() < READ_SHARE:
@@ -50,5 +50,5 @@ class SetWorkload(SqlWorkload):
 
 
 def _read(answers: Answers) -> str:
-    """PostgreSQL's ``{1,2}`` is JSON's ``[1,2]``."""
+    """Convert a PostgreSQL array such as ``{1,2}`` to JSON, ``[1,2]``."""
     return f"[{(answers[0] or b'{}')[1:-1].decode()}]"

@@ -1,4 +1,4 @@
-"""How the soak's writer names its rows and ops in a history; its checker reads them so."""
+"""How the soak writer's rows and operations are represented in a history. Its checker shares these definitions."""
 
 from __future__ import annotations
 
@@ -7,20 +7,25 @@ from typing import Final
 BATCH_ROWS: Final = 10
 
 INSERT: Final = "soak-writer"
-"""Function of an insert; its value is the row's number, its payload ``[id, fixed hash, state hash]``."""
+"""The function name of an insert.
+
+Its value is the row's number, and its payload is ``[id, fixed hash, state hash]``.
+"""
 
 UPDATE: Final = "soak-update"
-"""Function of an update; its payload is ``[[id, number, fixed hash, state hash before, and after], …]``."""
+"""The function name of an update. Its payload is ``[[id, number, fixed hash, old state hash, new state hash], …]``."""
 
 UPDATE_ROWS: Final = 5
-"""Rows that one update takes at most."""
+"""The maximum number of rows that one update changes."""
 
 ROWS: Final = "/rows"
-"""Added to a workload's name where the final read keeps all of its rows, for those that are audited row by row."""
+"""For a workload that is checked row by row, the final read stores the rows under its name plus this suffix."""
 
 ROW_FIELDS: Final = ("id", "number", "fixed", "state", "updated_us")
-"""What the final read holds of each row, one after another. updated_us: µs since 1970 when the row says UPDATE, 0 when
-it says INSERT, −1 when it says anything else."""
+"""The fields of each row in the final read, which stores them in one flat array.
+
+``updated_us`` is the update time in µs since 1970 for a row of type UPDATE, 0 for INSERT, and -1 otherwise.
+"""
 
 
 def row_name(number: int) -> str:

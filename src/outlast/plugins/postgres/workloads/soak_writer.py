@@ -1,12 +1,13 @@
 """Workload ``soak-writer``: inserts batches of rows and updates older ones, recording the committed content.
 
-Every 500 ms a batch of ten inserts with the value ``write_batch_N-row_i``; with every fifth batch one update of the
-five oldest rows that still say INSERT. An insert's answer holds the row's id and two hashes of what the server stored:
-of what never changes (id, value, time of insertion) and of what an update changes (type and time of update). An
-update's answer holds the same for each of its rows, and the second hash as it was before. So each row has an unbroken
-chain of acknowledged contents, and whatever else touches it, on any node, breaks it.
+Every 500 ms, it inserts a batch of ten rows with the values ``write_batch_N-row_i``. Row i of batch N has the
+number 10 · N + i. After every fifth batch, it updates the five oldest rows whose type is still INSERT.
 
-Rows are numbered: batch N, row i is number 10 · N + i.
+An insert returns the row's ID and two hashes of what the server stored. The *fixed hash* covers the columns
+that never change (ID, value and insert time). The *state hash* covers those that an update changes (type and
+update time). An update returns the same for each of its rows, and also the previous state hash. Each row
+therefore has an unbroken chain of acknowledged contents, and any other change to it, on any node, breaks the
+chain.
 """
 
 from __future__ import annotations
@@ -43,26 +44,26 @@ FIXED_HASH: Final = (
     "hashint4extended(t.id, hashtextextended(coalesce(t.test_value, ''), "
     "coalesce(timestamp_hash_extended(t.insert_timestamp, 0), 0)))"
 )
-"""Of what never changes in a row of table alias t."""
+"""SQL for the hash of the columns that never change, in the table with the alias ``t``."""
 
 STATE_HASH: Final = (
     "hashtextextended(coalesce(t.operation_type, ''), "
     "coalesce(timestamp_hash_extended(t.update_timestamp, 0), 0))"
 )
-"""Of what an update changes. NULL times hash, too."""
+"""SQL for the hash of the columns that an update changes. It also handles NULL values."""
 
 NUMBER_SQL: Final = (
     "CASE WHEN t.test_value ~ '^write_batch_[0-9]{1,15}-row_[0-9]$' THEN "
     f"split_part(split_part(t.test_value, '_', 3), '-', 1)::bigint * {BATCH_ROWS} + "
     f"split_part(t.test_value, '_', 4)::bigint ELSE {NOT_OURS} END"
 )
-"""The number of a row of table alias t; −1 for a value that the writer does not write."""
+"""SQL for the number of a row in ``t``, or -1 for a value that the writer did not write."""
 
 UPDATED_US_SQL: Final = (
     "CASE t.operation_type WHEN 'INSERT' THEN 0 "
     "WHEN 'UPDATE' THEN coalesce((extract(epoch FROM t.update_timestamp) * 1000000)::bigint, -1) ELSE -1 END"
 )
-"""When a row of table alias t says that it was updated, as the final read keeps it."""
+"""SQL for the field ``updated_us`` of a row in ``t``. See ``ROW_FIELDS``."""
 
 _INSERT: Final = (
     f"INSERT INTO {TABLE} AS t (test_value, operation_type) VALUES ($1, 'INSERT') "
@@ -81,7 +82,7 @@ _UPDATE: Final = (
 
 @dataclass(frozen=True, slots=True)
 class SoakWriterWorkload(SqlWorkload):
-    """Writes ``test_data`` for as long as it is let, and knows what each row must hold."""
+    """Inserts and updates rows in ``test_data``, and records the expected contents of each row."""
 
     name: ClassVar[str] = INSERT
     tables: ClassVar[tuple[str, ...]] = (TABLE,)
@@ -89,7 +90,7 @@ class SoakWriterWorkload(SqlWorkload):
         f"DROP TABLE IF EXISTS {TABLE}",
         f"CREATE TABLE {TABLE} {COLUMNS}",
         f"CREATE INDEX idx_test_timestamp ON {TABLE}(insert_timestamp)",
-        # The update looks for the oldest rows that still say INSERT; without this it reads all updated ones first.
+        # Without this index, the update would scan all updated rows before it finds the oldest INSERT rows.
         f"CREATE INDEX idx_test_not_updated ON {TABLE}(id) WHERE operation_type = 'INSERT'",
     )
     values_sql: ClassVar[str] = f"SELECT {NUMBER_SQL} AS number FROM {TABLE} AS t ORDER BY 1"
@@ -104,12 +105,15 @@ class SoakWriterWorkload(SqlWorkload):
     row_name = staticmethod(row_name)
 
     def due_s(self, number: int) -> float:
-        """Return when an op is due: a batch at once, an update with the fifth batch."""
+        """Return when an operation is due. A batch's inserts are due together, and an update with the fifth batch."""
         cycle, place = divmod(number, _CYCLE_OPS)
         return (cycle * BATCHES_PER_UPDATE + min(place // BATCH_ROWS, BATCHES_PER_UPDATE - 1)) * BATCH_S
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield batches and updates; clients take batches in turn. Ops that are not sent have numbers of their own."""
+        """Yield inserts and updates.
+
+        The clients take turns with batches, and unsent operations get separate numbers.
+        """
         turn = process - options.first_process
         batch = turn + 1
         while True:
@@ -120,7 +124,7 @@ class SoakWriterWorkload(SqlWorkload):
                     yield Invocation(
                         number, [], None, Txn(INSERT, (TxnStep(_INSERT, (value,), needed=True),), None, _told)
                     )
-                else:  # stands for what nobody sent: never in the table, so never a number of its rows
+                else:  # A placeholder for an unsent operation, whose number must not match any row's.
                     yield Invocation(process << PROCESS_SHIFT | number, [], None, Txn(INSERT, ()))
             batch += options.clients
             if (batch - turn - 1) // options.clients % BATCHES_PER_UPDATE == 0:

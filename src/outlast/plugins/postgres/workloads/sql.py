@@ -1,4 +1,4 @@
-"""What PostgreSQL's clients and workloads agree on: the columns that name a node, and what a workload may declare."""
+"""The interface between PostgreSQL workloads and clients: the columns that identify a node, and optional protocols."""
 
 from __future__ import annotations
 
@@ -12,19 +12,22 @@ _NODE: Final = f"coalesce(current_setting('outlast.node', true), {SERVER_ADDRESS
 SERVED_BY: Final = (
     f"pg_current_wal_insert_lsn(), left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) || {_NODE}"
 )
-"""The two columns by which a reply says where, on which timeline and by which node it was served.
+"""SQL for two result columns that give the WAL position, the timeline and the node that served a write.
 
-They are asked for in every statement, not once a connection. For a direct connection once would do: only a
-server outside recovery writes, its timeline is fixed until it stops, and stopping ends the connection (a
-connection that a standby opened read-only survives its promotion, so even then "once" is once *it wrote*).
-But a pooler or balancer moves a connection between servers unseen, and the price is about a microsecond:
-``outlast.node``, a setting that each server is given, is a look-up, and the first eight digits of a WAL
-file name are the timeline on which this very server inserts. ``pg_control_checkpoint()`` is no substitute: it
-reads a file, and after a promotion shows the old timeline until the next checkpoint.
+Every statement requests them. On a direct connection, it would be enough to ask once, at the first write: only
+a primary writes, its timeline is fixed until it stops, and stopping ends the connection. (It has to be a write,
+because a connection to a standby survives the standby's promotion.) However, a pooler or load balancer can move
+a connection to another server without the client noticing.
 
-A server that is not ours lacks that setting unless the connection brings it, and gives its address and start time.
+The columns cost about a microsecond. ``outlast.node`` is a parameter that each server is given, and the first
+eight digits of the WAL file name are the timeline that this server is writing to. ``pg_control_checkpoint()``
+would not do, because it reads a file, and after a promotion it shows the old timeline until the next
+checkpoint.
 
-The position is that of the row's own record or a little later; its commit record follows.
+An external server lacks ``outlast.node`` unless the connection sets it, and returns its address and start time
+instead.
+
+The position is that of the row's WAL record, or slightly later. The commit record follows it.
 """
 
 READ_BY: Final = (
@@ -33,15 +36,22 @@ READ_BY: Final = (
     "ELSE left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END "
     f"|| {_NODE}"
 )
-"""``SERVED_BY`` for a read that a standby may serve too: how far it had replayed, and timeline 0, unknown,
-since a server in recovery does not tell an ordinary user which timeline it is on."""
+"""The equivalent of ``SERVED_BY`` for a read, which a standby may serve.
+
+A standby returns its replay position and timeline 0, which means unknown, because a server in recovery does not
+reveal its timeline to an ordinary user.
+"""
 
 
 class TxnStep(NamedTuple):
-    """One statement of a transaction, its parameters as text.
+    """One statement of a transaction.
 
-    Its result's first two columns are ``SERVED_BY`` or ``READ_BY``, a third one is what it read. needed: whether
-    the transaction is given up, and certainly did not happen, when there is no row.
+    Attributes:
+        sql: The statement. Its first two result columns are ``SERVED_BY`` or ``READ_BY``, and an optional third
+            column is the value that it read.
+        params: The statement's parameters, as text.
+        needed: Whether the statement must return a row. If it returns none, the transaction is aborted and
+            recorded as failed.
     """
 
     sql: bytes
@@ -62,31 +72,31 @@ class SendsSql(Protocol):
 
 @runtime_checkable
 class Paced(Protocol):
-    """A workload whose ops are due in a rhythm of their own, not evenly."""
+    """A workload that schedules its operations itself, instead of spacing them evenly."""
 
     @property
     def rate_per_s(self) -> float:
-        """Ops a second on average, when nobody asks for another rate; another one stretches the rhythm."""
+        """The default average number of operations per second. A different rate scales the schedule."""
         ...
 
     def due_s(self, number: int) -> float:
-        """Return when op number 0, 1, … of all clients together is due, in seconds since the start."""
+        """Return when an operation is due, in seconds since the start. ``number`` counts from 0 over all clients."""
         ...
 
 
 @runtime_checkable
 class Audited(Protocol):
-    """A workload whose rows are compared one by one with what was acknowledged of each."""
+    """A workload whose rows are compared one by one with their acknowledged contents."""
 
     @property
     def rows_sql(self) -> str:
-        """A query of one bigint column that lists every row, several numbers each, as its checker reads them."""
+        """A query with one bigint column that returns several numbers for each row, in the checker's format."""
         ...
 
 
 @runtime_checkable
 class NeedsSuperuser(Protocol):
-    """A workload whose tables need something that only the superuser may make."""
+    """A workload whose tables depend on something that only a superuser can create."""
 
     @property
     def superuser_setup(self) -> tuple[str, ...]:
@@ -96,9 +106,9 @@ class NeedsSuperuser(Protocol):
 
 @runtime_checkable
 class OnReadOnly(Protocol):
-    """A workload that runs on each read-only node, or each standby where there are none, by clients of its own."""
+    """A workload with dedicated clients on each read-only node, or on each standby if there are no such nodes."""
 
     @property
     def pinned_to_read_only(self) -> bool:
-        """True."""
+        """Always True."""
         ...

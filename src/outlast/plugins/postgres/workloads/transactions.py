@@ -1,6 +1,7 @@
 """Workload ``transactions``: short single-row transactions, to measure throughput.
 
-The table is the one of Patroni's own test suite: a unique transaction id, some data, and the node that took it.
+The table is the one from Patroni's own test suite. Each row has a unique transaction ID, some data, and the
+name of the node that accepted it.
 """
 
 from __future__ import annotations

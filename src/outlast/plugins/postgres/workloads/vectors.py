@@ -1,7 +1,7 @@
 """Workload ``vectors``: stores 1,536-dimensional embeddings and searches for nearest neighbours.
 
-An index (HNSW) finds them, so that a failover also proves the index on the node that takes over. The extension is made
-by the superuser; the PostgreSQL that comes with the wheel has it, the machine's own may not.
+The searches use an HNSW index, so a failover also exercises the index on the new primary. The superuser creates
+the pgvector extension. The bundled PostgreSQL includes it, but a system installation may not.
 Source: https://github.com/pgvector/pgvector
 """
 
@@ -32,7 +32,7 @@ _STEPS: Final = tuple(str(step / 64) for step in range(-64, 65))
 
 @dataclass(frozen=True, slots=True)
 class VectorsWorkload(SqlWorkload):
-    """Inserts into ``outlast_vectors`` and asks for neighbours."""
+    """Inserts vectors into ``outlast_vectors``, and queries their nearest neighbours."""
 
     name: ClassVar[str] = "vectors"
     tables: ClassVar[tuple[str, ...]] = ("outlast_vectors",)
@@ -50,7 +50,7 @@ class VectorsWorkload(SqlWorkload):
     read_function: ClassVar[str] = READ
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield inserts and questions as the dice fall; every vector comes from rng."""
+        """Yield a random mix of inserts and searches. Every vector is generated from ``rng``."""
         n = 0
         while True:
             vector = f"[{','.join(rng.choices(_STEPS, k=DIMENSIONS))}]".encode()

@@ -1,6 +1,6 @@
-"""Workload ``cdc``: inserts that a consumer of logical replication follows."""
+"""Workload ``cdc``: inserts rows while a logical replication consumer streams them."""
 
 from typing import Final
 
 CDC: Final = "cdc"
-"""The workload, and the function of its writes."""
+"""The name of the workload, which is also the function name of its writes in the history."""

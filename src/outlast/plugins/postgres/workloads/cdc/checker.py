@@ -1,4 +1,10 @@
-"""Change stream: a consumer gets every acknowledged row that the table holds, once, in order, and no other row."""
+"""Checks that a CDC consumer receives every acknowledged row in the table exactly once, in order, and no other rows.
+
+The checker compares the consumer's recorded events with the acknowledged writes and the final read. A row is
+out of order if it arrives after a row whose insert began after its own acknowledgement. The cause of a missed
+or duplicated row is inferred from the slot's and the consumer's positions at the start of each streaming
+session. The comparison takes O(n log n) for n rows, and explaining a missed row takes O(sessions).
+"""
 
 from __future__ import annotations
 
@@ -26,7 +32,7 @@ from outlast.plugins.postgres.workloads.cdc import CDC
 from outlast.units import format_lsn
 
 _UNUSABLE_SLOT: Final = "55000"
-"""object_not_in_prerequisite_state, which has other reasons too."""
+"""The SQLSTATE object_not_in_prerequisite_state. An invalidated slot is only one of its causes."""
 _PENDING: Final = "pending"
 
 
@@ -45,10 +51,10 @@ class ChangeStream:
     name: ClassVar[str] = "change_stream"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the number of anomalies as value, and the first row of each cause as evidence. O(n log n).
+        """Count the anomalies, and report the first row of each type and cause as evidence. O(n log n).
 
-        A row that the database itself lost is for ``lost_writes``. UNKNOWN when the consumer did not catch up, and all
-        that it lacks might still have come.
+        Rows that the database itself lost are left to ``lost_writes``. The verdict is UNKNOWN if the consumer
+        did not catch up and every missing row could still have arrived.
         """
         if not acks_of(history, CDC).any():
             return nothing_acknowledged(self.name, 0)
@@ -93,7 +99,12 @@ class ChangeStream:
 
 
 class _Received:
-    """The consumer's events, indexed. session_of: by row, in order of arrival, the session that first brought it."""
+    """An index of the consumer's events.
+
+    Attributes:
+        session_of: The index of the session that first delivered each row. The keys are in order of arrival.
+        surplus: The duplicated and phantom rows.
+    """
 
     def __init__(self, history: History, final: I64) -> None:
         ops = self._ops = history.ops
@@ -129,9 +140,10 @@ class _Received:
         self.session_of.setdefault(row.value, number)
 
     def _overtaken_at(self, value: int) -> int:
-        """Return the place of the first arrival that was written after this row's acknowledgement, else their number.
+        """Return the index of the first arrival whose insert began after this row was acknowledged.
 
-        Transactions are streamed in commit order, so this row was due before that one.
+        Transactions are streamed in commit order, so this row should have arrived before that one. If there is
+        no such arrival, return the number of arrivals.
         """
         return bisect_right(self._newest, int(self._ops.complete_pos[self.op_of[value]]))
 
@@ -157,7 +169,7 @@ class _Received:
             yield _WrongRow("missed", value, *cause)
 
     def _skipped(self, value: int, sessions: int) -> tuple[str, str]:
-        """Return why one of the first so many sessions passed a row over, as a cause and in words."""
+        """Return the cause, and its explanation, for a row that one of the first ``sessions`` sessions skipped."""
         op = self.op_of[value]
         lsn, timeline = int(self._ops.lsn[op]), int(self._ops.timeline[op])
         for before, session in zip(self.sessions, self.sessions[1:sessions], strict=False):

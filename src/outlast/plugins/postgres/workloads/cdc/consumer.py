@@ -1,6 +1,9 @@
-"""The workload ``cdc`` with a connector: python -m outlast.plugins.postgres.workloads.cdc.consumer CONFIG.json
+"""The ``cdc`` workload's default consumer, which behaves like a CDC connector.
 
-It decodes pgoutput itself and remembers its last commit.
+It decodes pgoutput itself, and remembers the position of the last commit that it received. It runs as:
+
+    python -m outlast.plugins.postgres.workloads.cdc.consumer CONFIG.json
+
 Source: PostgreSQL manual, "Logical Replication Message Formats".
 """
 
@@ -32,14 +35,14 @@ _XLOG_HEADER_BYTES: Final = 25
 
 
 class PgoutputDecoder:
-    """Turns the messages of one stream into rows. safe_lsn: everything before it has been returned."""
+    """Decodes the messages of one stream into rows. All rows before ``safe_lsn`` have been returned."""
 
     def __init__(self) -> None:
         self.safe_lsn = 0
         self._open: list[int] | None = None
 
     def feed(self, message: bytes) -> list[RowDelivered]:
-        """Take one CopyData message and return the rows that it commits."""
+        """Decode one CopyData message. If it is a commit, return the transaction's rows."""
         if message[:1] == b"k":
             if self._open is None:
                 self.safe_lsn = max(self.safe_lsn, *struct.unpack_from(">Q", message, 1))
@@ -48,10 +51,10 @@ class PgoutputDecoder:
         if body[:1] == b"B":
             self._open = []
         elif body[:1] == b"I" and self._open is not None:
-            (length,) = struct.unpack_from(">I", body, 9)  # after the relation, N, the column count and t
+            (length,) = struct.unpack_from(">I", body, 9)  # Skip the relation, 'N', the column count and 't'.
             self._open.append(int(body[13 : 13 + length]))
         elif body[:1] == b"C":
-            (end_lsn,) = struct.unpack_from(">Q", body, 10)  # after the flags and the commit's own LSN
+            (end_lsn,) = struct.unpack_from(">Q", body, 10)  # Skip the flags and the commit LSN.
             values, self._open = self._open or [], None
             self.safe_lsn = max(self.safe_lsn, end_lsn)
             return [RowDelivered(value, end_lsn) for value in values]
@@ -59,7 +62,7 @@ class PgoutputDecoder:
 
 
 class CdcConsumer(CdcFollower):
-    """Records every row before it confirms it."""
+    """A consumer that records each row before it confirms the row's position to the server."""
 
     def _begin(self, primary: Session) -> None:
         options = f"proto_version '1', publication_names '{PUBLICATION}'"
@@ -88,7 +91,10 @@ class CdcConsumer(CdcFollower):
         self._record(StreamDrained(end_lsn))
 
     def _confirm(self, stream: pq.abc.PGconn, lsn: int) -> None:
-        """Confirm lsn and ask for a keepalive. WAL without rows counts too, or the server could never shut down."""
+        """Confirm ``lsn``, and request a keepalive.
+
+        WAL that contains no rows must be confirmed too, or the server could never shut down.
+        """
         self._confirmed_lsn = max(self._confirmed_lsn, lsn)
         now_us = int((time.time() - _POSTGRES_EPOCH_S) * 1e6)
         stream.put_copy_data(struct.pack(">cQQQq?", b"r", lsn, lsn, lsn, now_us, True))
@@ -96,7 +102,7 @@ class CdcConsumer(CdcFollower):
 
 
 def _receive(stream: pq.abc.PGconn) -> bytes:
-    """Return the next message, b"" when none comes for a moment. Raises psycopg.Error when the stream ends."""
+    """Return the next message, or b"" if none arrives soon. Raises psycopg.Error when the stream ends."""
     size, data = stream.get_copy_data(1)
     if size == 0:
         select.select([stream.socket], [], [], STATUS_EVERY_S)

@@ -1,6 +1,7 @@
-"""What both consumers of the workload ``cdc`` do: follow the primary, find or create the slot, and record each session.
+"""The logic that both ``cdc`` consumers share: follow the primary, find or create the slot, and record each session.
 
-They filter nothing, so the checker sees what the servers sent. After SIGTERM they catch up and exit.
+The consumers filter nothing, so the checker sees exactly what the servers sent. On SIGTERM, they catch up and
+exit.
 Source: PostgreSQL manual, "Streaming Replication Protocol" and "Logical Replication Failover".
 """
 
@@ -27,16 +28,16 @@ SILENCE_MAX_S: Final = 15.0
 THE_SLOT: Final = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
 _SLOT_LSN: Final = f"SELECT confirmed_flush_lsn {THE_SLOT}"
 _MARK: Final = "SELECT pg_logical_emit_message(true, 'outlast', '')"
-"""Returns a position after every commit so far. Its own commit flushes the WAL, so that decoding can get there."""
+"""SQL for an LSN after all earlier commits. Its own commit flushes the WAL, so that decoding can reach that LSN."""
 
 Session = psycopg.Connection[Any]
 
 
 class CdcFollower(ABC):
-    """Streams from whichever node is primary. record: is given every event."""
+    """Streams from whichever node is the primary, and passes every event to ``record``."""
 
     has_origin = False
-    """Whether a replication origin holds its offset."""
+    """Whether the consumer's offset is stored in a replication origin."""
 
     def __init__(self, config: WorkerConfig, record: Callable[[StreamEvent], object]) -> None:
         self._config = config
@@ -46,14 +47,14 @@ class CdcFollower(ABC):
 
     @abstractmethod
     def _begin(self, primary: Session) -> None:
-        """Ask a primary for the changes from the offset on. Raises psycopg.Error."""
+        """Start streaming from a primary at the stored offset. Raises psycopg.Error."""
 
     @abstractmethod
     def _stream(self, primary: Session) -> None:
         """Record rows until stopped and caught up. Raises psycopg.Error when the stream breaks."""
 
     def stop(self) -> None:
-        """Catch up with what has been written, then end."""
+        """Ask ``run`` to return once it has caught up with all writes so far."""
         self._is_stopping = True
 
     def run(self) -> None:
@@ -95,7 +96,8 @@ class CdcFollower(ABC):
             return _lsn(connection, _MARK)
 
     def _start(self, primary: Session) -> None:
-        # A slot may be older than the publication, which decoding would then not find.
+        # Start at the current position. The slot may be older than the publication, and decoding fails at
+        # positions where the publication does not exist yet.
         if not self._offset_lsn:
             self._offset_lsn = self._confirmed_lsn = _lsn(primary, _MARK)
         if not primary.execute(_SLOT_LSN).fetchall():
@@ -121,7 +123,7 @@ def _lsn(connection: Session, query: str) -> int:
 
 
 def follow(kind: type[CdcFollower], path: Path) -> None:
-    """Run a consumer with the config in a file; its events go into the folder that the config names."""
+    """Run a consumer with the configuration file ``path``, and write its events to the configured directory."""
     config = WorkerConfig.read(path)
     with (Path(config.folder) / CHANGES_FILE).open("a", buffering=1, encoding="utf-8") as file:
         consumer = kind(config, lambda event: file.write(event_line(event)))

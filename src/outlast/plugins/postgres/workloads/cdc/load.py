@@ -1,4 +1,4 @@
-"""The consumer of the workload ``cdc`` in a run: it streams before the first write, and catches up after the last."""
+"""Runs the ``cdc`` workload's consumer, which starts streaming before the first write and catches up after the last."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class CopiesSlots(Protocol):
 
 
 class CdcLoad:
-    """The consumer's process on a client host. folder: the run's, where it records."""
+    """Manages the consumer's process on a client host. The consumer records its events in ``folder``."""
 
     def __init__(self, cluster: Cluster, host: Host, folder: Path) -> None:
         self._cluster = cluster
@@ -56,9 +56,13 @@ class CdcLoad:
         self._is_permanent = isinstance(cluster, CopiesSlots) and cluster.copies_slot(SLOT)
 
     async def start(self, module: str, writers: WorkerConfig) -> None:
-        """Start its program with the writers' settings and wait until it streams. Raises ClusterError, HarnessError."""
+        """Start the consumer with the writers' settings, and wait until it streams.
+
+        Raises ClusterError or HarnessError.
+        """
         cluster, host = self._cluster, self._host
-        # The manager restarts each standby to copy the slot, which is not part of the drill.
+        # The manager restarts each standby to copy the slot. Wait for that, so that it does not affect the
+        # drill.
         if self._is_permanent:
             await wait_for(
                 self._without_slot, COPY_TIMEOUT_S, f"{cluster.spec.system.title()} to copy the slot {SLOT}"
@@ -66,7 +70,7 @@ class CdcLoad:
             await wait_until_ready(cluster, COPY_TIMEOUT_S)
         path = host.folder / f"{_NAME}.json"
         nodes = {node.address: node.name for node in cluster.spec.nodes}
-        dsn = route(cluster, "libpq", Role.PRIMARY).dsn  # not every pooler carries replication connections
+        dsn = route(cluster, "libpq", Role.PRIMARY).dsn  # Not every pooler supports replication connections.
         config = replace(writers, name=_NAME, dsn=dsn, nodes=nodes, folder=str(self._folder))
         if config.params["subscriber"]:
             self._subscriber = SubscriberServer(cluster, host)
@@ -83,7 +87,10 @@ class CdcLoad:
             await wait_for(self._not_synced, COPY_TIMEOUT_S, f"PostgreSQL to copy the slot {SLOT}")
 
     async def stop(self) -> None:
-        """Let it catch up, within a bound, and drop a slot that would go on holding WAL back."""
+        """Give the consumer a limited time to catch up, then stop it.
+
+        Unless the manager maintains the slot, it is dropped so that it does not retain WAL.
+        """
         process, self._process = self._process, None
         if process is None:
             return
@@ -96,7 +103,7 @@ class CdcLoad:
         if self._subscriber is not None:
             await self._subscriber.remove()
         if not self._is_permanent:
-            with contextlib.suppress(ClusterError):  # a node that is down is for the checks to report
+            with contextlib.suppress(ClusterError):  # The checkers report a node that is down.
                 await wait_for(self._not_dropped, DROP_TIMEOUT_S, f"the slot {SLOT} to be dropped")
 
     async def _not_streaming(self) -> str:
@@ -129,7 +136,11 @@ class CdcLoad:
         return node.role != "read-only" and node.priority != 0
 
     async def _not_synced(self) -> str:
-        """A copy is temporary, and lost in a promotion, until the slot has passed a snapshot that the standby has."""
+        """Advance slot synchronization, and return why a candidate has no persistent copy of the slot yet, or "".
+
+        A synchronized slot is temporary, and would be lost in a promotion, until the primary's slot has
+        advanced past a snapshot that the standby has.
+        """
         for node in self._cluster.spec.nodes:
             with contextlib.suppress(SqlError):
                 await rows(self._cluster, node.name, _LOG_SNAPSHOT)

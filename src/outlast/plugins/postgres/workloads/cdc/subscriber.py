@@ -1,8 +1,10 @@
-"""A subscriber server as consumer: python -m outlast.plugins.postgres.workloads.cdc.subscriber CONFIG.json
+"""The ``cdc`` workload's consumer that uses a PostgreSQL logical subscriber.
 
-PostgreSQL's own apply worker receives the changes. This program is its operator: when the primary goes away it disables
-the subscription, and later points it at the new one, as the manual's "Logical Replication Failover" has it. It records
-what the subscriber's table holds, in order of arrival.
+PostgreSQL's own apply worker receives the changes, and this program acts as its operator. When the primary
+fails, it disables the subscription, and later points it at the new primary, as "Logical Replication Failover"
+in the manual describes. It records the rows in the subscriber's table in order of arrival. It runs as:
+
+    python -m outlast.plugins.postgres.workloads.cdc.subscriber CONFIG.json
 """
 
 from __future__ import annotations
@@ -33,8 +35,8 @@ from outlast.units import format_lsn, parse_lsn
 from outlast.workloads.config import WorkerConfig
 
 SUBSCRIPTION: Final = "outlast_cdc"
-# No key, so that a duplicate is kept for the checker instead of stopping the worker. While the worker applies a commit,
-# its origin stands at the end of the one before.
+# The id column is not unique, so that a duplicate reaches the checker instead of stopping the apply worker.
+# While the worker applies a transaction, its origin is at the end of the previous transaction.
 _TABLE: Final = """
 CREATE TABLE outlast_cdc (
     id bigint, arrival bigserial PRIMARY KEY, origin_lsn pg_lsn DEFAULT pg_replication_origin_session_progress(false)
@@ -53,7 +55,7 @@ _END_WORKER: Final = "SELECT pg_terminate_backend(pid) FROM pg_stat_subscription
 
 
 class CdcSubscriber(CdcFollower):
-    """Operates the subscription of a server on this host. The config's target is that server's connection string."""
+    """Operates a subscription on the local server whose connection string is ``config.target``."""
 
     has_origin = True
 
@@ -106,7 +108,7 @@ class CdcSubscriber(CdcFollower):
         return end_lsn
 
     def _disable(self) -> None:
-        """Stop the worker, so that no row of this session arrives during the next. Raises TimeoutError."""
+        """Stop the apply worker, so that no row of this session arrives during the next. Raises TimeoutError."""
         self._server.execute(f"ALTER SUBSCRIPTION {SUBSCRIPTION} DISABLE")
         deadline = time.monotonic() + scaled(SILENCE_MAX_S)
         while self._server.execute(_END_WORKER).fetchall():
@@ -115,7 +117,7 @@ class CdcSubscriber(CdcFollower):
             time.sleep(STATUS_EVERY_S / 10)
 
     def _collect(self) -> None:
-        """Record the rows that arrived in this session, and take the origin as the offset."""
+        """Record the rows that arrived in this session, and set the offset to the replication origin's position."""
         query = f"SELECT pg_replication_origin_progress({_ORIGIN}, false)::text"
         ((origin,),) = self._server.execute(query).fetchall()
         for arrival, value, lsn in self._server.execute(_ARRIVED, [origin, self._arrival]).fetchall():

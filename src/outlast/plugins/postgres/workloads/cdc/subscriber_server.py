@@ -1,4 +1,4 @@
-"""The subscriber server of the workload ``cdc``: an empty PostgreSQL of the cluster's version on the clients' host."""
+"""The ``cdc`` workload's subscriber: an empty PostgreSQL server of the cluster's version, on the client host."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _PARAMETERS: Final = {
 
 
 class SubscriberServer:
-    """It takes connections on its host's socket alone."""
+    """Manages the subscriber server, which listens only on a Unix socket."""
 
     def __init__(self, cluster: Cluster, host: Host) -> None:
         self._cluster = cluster
         self._server = PostgresServer(host, postgres_of(cluster.spec))
 
     async def start(self) -> str:
-        """Start it anew and return its connection string. Raises ClusterError."""
+        """Start the server with a new data directory, and return its connection string. Raises ClusterError."""
         cluster, server = self._cluster, self._server
         await self.remove()
         await make_empty_data(cluster.lab, cluster.spec, cluster.credentials, server, START_TIMEOUT_S)
@@ -39,7 +39,7 @@ class SubscriberServer:
         return conninfo(SOCKET_DIR, server.port, SUPERUSER, dbname=cluster.spec.database)
 
     async def remove(self) -> None:
-        """Stop it and delete its data; safe to call again. Raises ClusterError."""
+        """Stop the server and delete its data. It is safe to repeat this call. Raises ClusterError."""
         if await self._server.pids():
             await self._server.stop(START_TIMEOUT_S, "immediate")
         await asyncio.to_thread(shutil.rmtree, self._server.data, ignore_errors=True)

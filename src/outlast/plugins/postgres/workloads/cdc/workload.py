@@ -26,10 +26,10 @@ FAILOVER_SLOTS_MAJOR: Final = 17
 
 
 class ConsumedWorkload(SqlWorkload):
-    """A workload whose writes a consumer of logical replication follows."""
+    """A workload whose writes are streamed by a logical replication consumer."""
 
     def consumer(self, params: Mapping[str, int]) -> str:
-        """Return the module that is the consumer's program."""
+        """Return the name of the Python module that runs the consumer."""
         return (
             f"outlast.plugins.postgres.workloads.cdc.{'subscriber' if params['subscriber'] else 'consumer'}"
         )
@@ -40,7 +40,7 @@ class ConsumedWorkload(SqlWorkload):
 
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion:
         """Return the consumer."""
-        from outlast.plugins.postgres.workloads.cdc.load import CdcLoad  # here: no worker needs it
+        from outlast.plugins.postgres.workloads.cdc.load import CdcLoad  # Workers do not need it.
 
         consumer = CdcLoad(context.cluster, context.host, context.folder)
         return Companion(partial(consumer.start, self.consumer(first.params), first), consumer.stop)
@@ -48,7 +48,7 @@ class ConsumedWorkload(SqlWorkload):
 
 @dataclass(frozen=True, slots=True)
 class CdcWorkload(ConsumedWorkload, AppendWorkload):
-    """Inserts unique numbers while a pgoutput consumer streams them; needs wal_level=logical."""
+    """Inserts unique numbers while a pgoutput consumer streams them. Requires ``wal_level=logical``."""
 
     name: ClassVar[str] = CDC
     _example_cluster = "{postgresql: {parameters: {wal_level: logical}}}"
@@ -78,7 +78,7 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""
         from outlast.plugins.postgres.builds.chosen import postgres_of
-        from outlast.systems.registry import is_external  # here: no worker needs these
+        from outlast.systems.registry import is_external  # Workers do not need these.
 
         if is_external(spec):
             raise UnavailableError(

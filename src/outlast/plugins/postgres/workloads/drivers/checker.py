@@ -1,7 +1,10 @@
-"""Scores each set-up of the driver kit: did every order arrive exactly once, and how soon did it write again?
+"""Scores each driver configuration (a "setup"): was every order stored exactly once, and how soon did writes resume?
 
-A driver is not to blame for the time in which the cluster has no primary. So its delays are measured on a clock that
-runs only while the cluster is known to be writable, that is, while some client gets acknowledgements that survive.
+The attempts that each program recorded are compared with the final read, in O(setups × ops log ops).
+
+A driver is not responsible for the time in which the cluster has no primary. Its delays are therefore measured
+on a *writable clock*, which runs only while the cluster is known to accept writes, that is, while some client
+gets acknowledgements for writes that survive.
 """
 
 from __future__ import annotations
@@ -32,22 +35,28 @@ from outlast.units import NS_PER_S
 
 READ_ONLY: Final = "25006"
 WRITABLE_GAP_S: Final = 0.5
-"""Between two acknowledgements this close, the cluster counts as writable."""
+"""The cluster counts as writable between two acknowledgements that are at most this far apart."""
 SILENT_S: Final = 3.0
-"""A set-up without an acknowledgement in the last so many seconds of the load has not recovered."""
+"""A setup has not recovered if it got no acknowledgement during this period at the end of the workload."""
 
 
 @dataclass(frozen=True, slots=True)
 class Score:
-    """How one set-up fared.
+    """The results of one setup.
 
-    outage_s: its longest time without an acknowledgement. delay_s: the same, counting only time in which the cluster
-    was writable. hung: attempts that were open for longer than the limit, and read_only_s: from its first to its last
-    write refused as read-only, both on that clock. errors: attempts by error class.
-
-    The rest count orders. lost: acknowledged and missing. half: one item without the other. doubled: stored more than
-    once. unasked: stored more often than the program's attempts can explain, so the driver retried on its own or
-    reported a failure that was none.
+    Attributes:
+        acked: The number of acknowledged orders.
+        outage_s: The longest time without an acknowledged order that survived.
+        delay_s: The longest such time on the writable clock.
+        recovered: Whether it was writing again at the end. See ``SILENT_S``.
+        hung: The number of attempts that took longer than the limit, on the writable clock.
+        read_only_s: The time from its first to its last read-only error, on the writable clock.
+        errors: The number of failed attempts in each error class.
+        lost: The number of orders that were acknowledged but are missing.
+        half: The number of orders with one item but not the other.
+        doubled: The number of orders that were stored more than once.
+        unasked: The number of orders that were stored more often than the program's attempts can explain.
+            Either the driver retried on its own, or it reported a failure for a write that succeeded.
     """
 
     setup: str
@@ -64,7 +73,7 @@ class Score:
     unasked: int
 
     def wrong_writes(self) -> list[str]:
-        """Return what is wrong with its orders, in words."""
+        """Describe the setup's lost, partial, duplicated and unexplained orders."""
         counts = {
             "lost": self.lost,
             "partially written": self.half,
@@ -74,7 +83,7 @@ class Score:
         return [f"{count} {what}" for what, count in counts.items() if count]
 
     def delays(self, limit_s: float) -> list[str]:
-        """Return in what ways it was slower than the limit, in words."""
+        """Describe the ways in which the setup exceeded the time limit."""
         found = {
             "stayed on a read-only node": self.read_only_s > limit_s,
             "slow to reconnect" if self.recovered else "never recovered": self.delay_s > limit_s,
@@ -84,7 +93,7 @@ class Score:
 
 
 class _WritableClock:
-    """Converts monotonic ns to the seconds of the load for which the cluster had been writable by then."""
+    """Converts a monotonic time in ns to the number of seconds for which the cluster had been writable by then."""
 
     def __init__(self, history: History, rows: I64) -> None:
         ops = history.ops
@@ -101,13 +110,13 @@ class _WritableClock:
 
 
 def _within_load(history: History, at_ns: I64) -> I64:
-    """Return the load's start, the given moments within it in order, and its end."""
+    """Return the times that fall within the workload, sorted, with the workload's start and end added."""
     inside = np.sort(at_ns[(history.start_ns < at_ns) & (at_ns < history.end_ns)])
     return np.concatenate([[history.start_ns], inside, [history.end_ns]])
 
 
 def scores(history: History, limit_s: float = np.inf) -> list[Score] | None:
-    """Return the score of each set-up that ran, None without a final read. O(set-ups × ops log ops)."""
+    """Return the score of each setup that ran, or None without a final read. O(setups × ops log ops)."""
     rows = final_values(history, DRIVERS)
     if rows is None:
         return None
@@ -153,7 +162,11 @@ def _occurrences(ordered: I64, wanted: I64) -> I64:
 
 
 def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[str]) -> tuple[Verdict, str]:
-    """Return the verdict and summary for the troubles of each set-up. good: what those without any did."""
+    """Return the verdict and the summary, given each setup's problems.
+
+    Args:
+        good: The phrase that describes the setups without problems.
+    """
     troubled = {setup: f"{setup} ({', '.join(found)})" for setup, found in troubles.items() if found}
     failed = [words for setup, words in troubled.items() if must_survive(setup, named)]
     if failed:
@@ -171,14 +184,17 @@ def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[st
 
 @dataclass(frozen=True, slots=True)
 class ExactlyOnce:
-    """Fails when a set-up that must survive lost, doubled or half wrote an order. named: see must_survive."""
+    """Fails if a setup that must survive lost, duplicated or partially wrote an order.
+
+    See ``must_survive`` for ``named``.
+    """
 
     named: tuple[str, ...] = ()
 
     name: ClassVar[str] = "exactly_once"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Judge the orders. UNKNOWN without a final read, INVALID when a set-up had none acknowledged."""
+        """Check the orders. The verdict is UNKNOWN without a final read, and INVALID if a setup got no ack."""
         found = scores(history)
         if found is None:
             return no_final_read(self.name)
@@ -192,7 +208,7 @@ class ExactlyOnce:
 
 @dataclass(frozen=True, slots=True)
 class LostOrders:
-    """Holds the acknowledged orders that are missing, of the set-ups that must survive, to a limit."""
+    """Limits the number of acknowledged orders that are lost, over all setups that must survive."""
 
     limit: int
     named: tuple[str, ...] = ()
@@ -200,7 +216,7 @@ class LostOrders:
     name: ClassVar[str] = "lost_writes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return their number as value. UNKNOWN without a final read, INVALID when none was acknowledged."""
+        """Count the lost orders. The verdict is UNKNOWN without a final read, and INVALID without any ack."""
         found = scores(history)
         if found is None:
             return no_final_read(self.name, self.limit)
@@ -222,7 +238,7 @@ class LostOrders:
 
 
 def missing_orders(history: History) -> Mask:
-    """Return the mask of attempts whose order the final read lacks. The history must have one."""
+    """Return the mask of attempts whose order is missing from the final read, which the history must have."""
     ops, rows = history.ops, final_values(history, DRIVERS)
     assert rows is not None
     return with_function(ops, *(f for f in ops.f_names if f.startswith(PREFIX))) & ~found_in(
@@ -232,9 +248,10 @@ def missing_orders(history: History) -> Mask:
 
 @dataclass(frozen=True, slots=True)
 class EachSetup:
-    """Runs a checker for each set-up that must survive and that ran, so that one's success hides no other's outage.
+    """Runs a checker separately for each setup that must survive, so that one cannot hide another's outage.
 
-    checker: made for the workload REQUESTS.
+    Attributes:
+        checker: A checker that was created for the workload ``REQUESTS``.
     """
 
     checker: Checker
@@ -243,11 +260,10 @@ class EachSetup:
 
     @property
     def name(self) -> str:
-        """The inner checker's name."""
         return self.checker.name
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the combined finding; INVALID when no such set-up ran."""
+        """Return the combined finding. It is INVALID if none of the setups that ran must survive."""
         ran = sorted(f.removeprefix(PREFIX) for f in history.ops.f_names if f.startswith(PREFIX))
         parts = {
             setup: OnRequests(self.checker, Requests((PREFIX + setup,)))
@@ -261,10 +277,11 @@ class EachSetup:
 
 @dataclass(frozen=True, slots=True)
 class Reconnect:
-    """Fails when a set-up that must survive could not write for over limit_s while other clients could.
+    """Fails if a setup that must survive was unable to write for more than ``limit_s`` while other clients could.
 
-    wanted: the set-ups that the drill asked for; those that did not run are reported as skipped.
-    named: see must_survive.
+    Attributes:
+        wanted: The setups that the drill requested. Those that did not run are reported as skipped.
+        named: See ``must_survive``.
     """
 
     limit_s: float
@@ -274,7 +291,10 @@ class Reconnect:
     name: ClassVar[str] = "reconnect"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return their longest delay as value and every score as evidence. UNKNOWN when the load ended too soon."""
+        """Report the longest delay of the setups that must survive, with every score as evidence.
+
+        The verdict is UNKNOWN if the workload ended before one of them recovered or exceeded the limit.
+        """
         found = scores(history, self.limit_s)
         if found is None:
             return no_final_read(self.name, self.limit_s)
@@ -292,7 +312,7 @@ class Reconnect:
             summary += (
                 f"; {len(skipped)} skipped because the toolchain is not installed: {', '.join(skipped)}"
             )
-        # Only the load itself counts when we ask whether the machine was too busy, not the compilers before it.
+        # Measure overload only during the workload, and not during the compilation that precedes it.
         window = {"from_s": 0.0, "until_s": (history.end_ns - history.start_ns) / NS_PER_S}
         evidence = tuple(
             Evidence(

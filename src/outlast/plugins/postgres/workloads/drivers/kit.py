@@ -1,4 +1,4 @@
-"""The drivers of the kit and their set-ups. A set-up is a driver with one choice of settings: ``pgx-hardened``."""
+"""The drivers in the kit, and their setups. A setup is a driver with one set of settings, such as ``pgx-hardened``."""
 
 from __future__ import annotations
 
@@ -17,9 +17,13 @@ PROGRAMS: Final = Path(__file__).with_name("programs")
 
 @dataclass(frozen=True, slots=True)
 class Driver:
-    """A driver. sources: files in PROGRAMS, the main one first. install: the command that installs what it needs.
+    """A PostgreSQL driver and its test program.
 
-    libraries: jars, Go import paths, npm packages or Python distributions, depending on the language.
+    Attributes:
+        sources: The program's files in ``PROGRAMS``, with the main file first.
+        libraries: The jars, Go import paths, npm packages or Python distributions that it needs.
+        install: The command that installs its dependencies.
+        settings: The names of the sets of settings that the program supports.
     """
 
     name: str
@@ -31,7 +35,7 @@ class Driver:
     settings: tuple[str, ...] = ("documented", HARDENED)
 
     def snippets(self) -> dict[str, str]:
-        """Return the lines of its program that make up each choice of settings."""
+        """Return the source code of each set of settings, as it is marked in the program."""
         source = (PROGRAMS / self.sources[0]).read_text(encoding="utf-8")
         marked = dict(
             re.findall(r"(?://|#) begin (\w+) settings\n(.*?)\s*(?://|#) end of settings", source, re.S)
@@ -81,4 +85,4 @@ KIT: Final = (
 SETUPS: Final[Mapping[str, tuple[Driver, str]]] = {
     f"{driver.name}-{settings}": (driver, settings) for driver in KIT for settings in driver.settings
 }
-"""Driver and settings by the set-up's name."""
+"""The driver and the name of the settings for each setup."""

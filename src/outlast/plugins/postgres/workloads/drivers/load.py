@@ -1,4 +1,4 @@
-"""The workers of the workload ``drivers``: one for each set-up that the clients' host can run."""
+"""Configures the ``drivers`` workload's workers: one for each setup that can run on the client host."""
 
 from __future__ import annotations
 
@@ -24,14 +24,17 @@ from outlast.systems.base import Cluster
 from outlast.workloads.config import WorkerConfig
 
 IDS_PER_SETUP: Final = 10**14
-"""The first such range is left to the user's own program; all of them fit a JavaScript number."""
+"""The size of each setup's range of order IDs.
+
+The first range is reserved for the user's own program. All IDs fit in a JavaScript number.
+"""
 LOOK_TIMEOUT_S: Final = 10.0
 CLIENTS_MAX: Final = 4
-"""For each set-up: with more, the whole kit would exhaust PostgreSQL's default of 100 connections."""
+"""The limit for each setup. With more clients, the kit would exhaust PostgreSQL's default of 100 connections."""
 
 
 async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:
-    """Build a driver's program. Raises UnavailableError also when a lab's host cannot see what it runs on."""
+    """Build a driver's program. Raises UnavailableError if that fails or its runtime is not visible on the host."""
     tools, folder = await asyncio.to_thread(build, driver)
     paths = [
         path for word in tools.run for path in word.rpartition("=")[2].split(os.pathsep) if path[:1] == "/"
@@ -48,9 +51,10 @@ async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:
 async def driver_configs(
     cluster: Cluster, spec: WorkloadSpec, base: WorkerConfig, host: Host
 ) -> list[WorkerConfig]:
-    """Build the programs, copy them to the host, and return a config for each set-up.
+    """Build the programs, copy them to the host, and return a configuration for each setup.
 
-    Set-ups without a toolchain are left out, and their checkers count them. Raises UnavailableError if all are.
+    Setups without a toolchain are omitted, and the ``reconnect`` checker reports them as skipped. Raises
+    UnavailableError if no setup can run.
     """
     base = replace(base, dsn=await _bare_dsn(cluster, base.dsn))
     clients = min(max(1, spec.clients.follow), CLIENTS_MAX)
@@ -77,7 +81,7 @@ async def driver_configs(
 
 
 async def _bare_dsn(cluster: Cluster, dsn: str) -> str:
-    """Return a DSN without our timeouts, since the programs' own are under test, and with the primary first."""
+    """Return the DSN with the primary first and without Outlast's timeouts, because the drivers' own are under test."""
     given = conninfo_to_dict(dsn)
     hosts, ports = str(given["host"]).split(","), str(given["port"]).split(",")
     primary = (await cluster.view()).primary

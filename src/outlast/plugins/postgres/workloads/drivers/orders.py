@@ -6,18 +6,19 @@ from collections.abc import Collection
 from typing import Final
 
 DRIVERS: Final = "drivers"
-"""The workload, and its key in the final read: one value per row, ``order * 2 + item - 1``, items being 1 and 2."""
+"""The workload's name and its key in the final read. A row is read as ``order * 2 + item - 1``, with item 1 or 2."""
 
 PREFIX: Final = "driver-"
-"""Followed by a set-up's name, the function of an op: one attempt to place the order that is its value."""
+"""An operation's function is this prefix plus the setup's name. It is one attempt to place the order in its value."""
 
 OWN: Final = "your-program"
 HARDENED: Final = "hardened"
 
 
 def must_survive(setup: str, named: Collection[str] = ()) -> bool:
-    """Return whether a set-up decides the verdict. The others are there to show what goes wrong.
+    """Return whether a setup affects the verdict. The other setups only demonstrate what can go wrong.
 
-    named: the set-ups that the drill asks for by their full name.
+    Args:
+        named: The setups that the drill selects by their full names.
     """
     return setup in named or setup == OWN or setup.endswith(f"-{HARDENED}")

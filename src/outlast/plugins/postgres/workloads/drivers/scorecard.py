@@ -1,4 +1,4 @@
-"""The driver kit's scorecard: set-ups by faults, from the scores in the runs' findings."""
+"""The driver kit's scorecard: a table of setups against faults, built from the scores in the runs' findings."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from outlast.report.suite_report import MemberReport
 
 @dataclass(frozen=True, slots=True)
 class ScoreCell:
-    """One set-up under one fault. troubles: in words, worst first."""
+    """The result of one setup under one fault. ``troubles`` describes its problems, worst first."""
 
     score: Score
     verdict: Verdict
@@ -33,7 +33,12 @@ class ScoreCell:
 
 @dataclass(frozen=True, slots=True)
 class Scorecard:
-    """runs: by the name of their column. rows: cells by set-up and column."""
+    """The results of all setups under all faults.
+
+    Attributes:
+        runs: The run for each column, by fault name.
+        rows: The cells, by setup and then by fault name.
+    """
 
     runs: Mapping[str, RunReport]
     rows: Mapping[str, Mapping[str, ScoreCell]]
@@ -53,7 +58,7 @@ class Scorecard:
 
 
 def scorecard(members: Sequence[MemberReport]) -> Scorecard:
-    """Return the scorecard of those members that ran the workload ``drivers``; it has no rows if none did."""
+    """Build the scorecard from a suite's tests that ran the ``drivers`` workload. It is empty if none did."""
     runs: dict[str, RunReport] = {}
     rows: dict[str, dict[str, ScoreCell]] = {}
     for run in (member for member in members if isinstance(member, RunReport)):
@@ -76,7 +81,7 @@ def _score_cell(score: Score, limit_s: float, run: RunReport) -> ScoreCell:
 
 
 def print_scorecard(console: Console, card: Scorecard) -> None:
-    """Print each cell's worst trouble, or else its delay."""
+    """Print the table. Each cell shows the worst problem, or else the delay."""
     table = Table(box=None, pad_edge=False)
     table.add_column("configuration", no_wrap=True)
     for fault in card.runs:

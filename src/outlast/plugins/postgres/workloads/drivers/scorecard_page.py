@@ -1,4 +1,4 @@
-"""The driver scorecard as a page, with the settings that each program ran with."""
+"""Renders the driver scorecard as an HTML page, with the settings that each program used."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.report.suite_report import CodeCheckReport, SkippedReport, SuiteRep
 
 
 def scorecard_page(suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> str:
-    """Return the page of the suite ``drivers``. snippets: source code by driver and settings."""
+    """Return the HTML page for the ``drivers`` suite. ``snippets`` holds source code by driver and settings."""
     card = scorecard(suite.members)
     drivers = [
         member for member in suite.members if isinstance(member, CodeCheckReport) and member.drill in snippets
@@ -30,5 +30,5 @@ def scorecard_page(suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]
 
 
 def write_scorecard_page(path: Path, suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> None:
-    """Write that page. Raises ConfigError naming the file that cannot be written."""
+    """Write the scorecard page to ``path``. Raises ConfigError if the file cannot be written."""
     write_html(path, scorecard_page(suite, snippets))

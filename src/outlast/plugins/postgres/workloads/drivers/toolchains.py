@@ -31,7 +31,7 @@ BUILD_TIMEOUT_S: Final = 180.0
 
 @dataclass(frozen=True, slots=True)
 class Toolchain:
-    """The commands that run and compile a program in the folder of its sources. version: of its libraries."""
+    """The commands that compile and run a program in its source directory, and the version of its libraries."""
 
     version: str
     run: tuple[str, ...]
@@ -48,10 +48,10 @@ def toolchain(driver: Driver) -> Toolchain:
 
 
 def build(driver: Driver) -> tuple[Toolchain, Path]:
-    """Return a driver's toolchain and the folder of its program, which is compiled once and then cached.
+    """Return a driver's toolchain and the directory of its program, which is compiled once and then cached.
 
-    Raises UnavailableError when the toolchain is missing or cannot compile it. The first build of a Go program can
-    take more than a minute.
+    Raises UnavailableError if the toolchain is missing or compilation fails. The first build of a Go program
+    can take more than a minute.
     """
     tools = toolchain(driver)
     sources = {name: (PROGRAMS / name).read_bytes() for name in driver.sources}

@@ -56,7 +56,7 @@ class DriversWorkload(ProgramWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
-        from outlast.systems.registry import is_external  # here: no worker needs it
+        from outlast.systems.registry import is_external  # Workers do not need it.
 
         refuse_tls(self, spec)
         if is_external(spec):
@@ -80,7 +80,7 @@ class DriversWorkload(ProgramWorkload):
     def lost_writes_checker(self, terms: Terms) -> Checker:
         """Return the checker of ``acked_lost``, which counts orders and not rows."""
         from outlast.plugins.postgres.workloads.drivers.checker import (
-            LostOrders,  # here: workers do without it
+            LostOrders,  # Workers do not need it.
         )
 
         return LostOrders(terms.count("acked_lost"), named_setups(terms.params))
@@ -92,7 +92,7 @@ class DriversWorkload(ProgramWorkload):
         return missing_orders(history)
 
     def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
-        """Return a checker that judges each set-up alone."""
+        """Return a checker that checks each setup separately."""
         from outlast.plugins.postgres.workloads.drivers.checker import EachSetup
 
         return EachSetup(checker, named_setups(terms.params), add_up)
@@ -104,8 +104,8 @@ class DriversWorkload(ProgramWorkload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Build the programs, and return a worker for each set-up."""
-        from outlast.plugins.postgres.clients.own_program import CLIENTS  # here: no worker needs these
+        """Build the programs, and return a worker configuration for each setup."""
+        from outlast.plugins.postgres.clients.own_program import CLIENTS  # Workers do not need these.
         from outlast.plugins.postgres.clients.sql_load import connected
         from outlast.plugins.postgres.workloads.drivers.load import driver_configs
 
