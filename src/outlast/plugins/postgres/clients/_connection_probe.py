@@ -1,9 +1,9 @@
-"""Opens a new connection through the route every second, and commits one row on it.
+"""The connection probe: opens a new connection through the route every second, and commits one row on it.
 
-It is a thread of a worker, because starting another interpreter would cost more CPU time than a drill's probing.
-
-Attempts overlap, so a connection that hangs never delays the discovery that the route works again. An attempt uses the
-host that committed last. If that fails, it tries the route's other hosts, all at once.
+It runs as a thread in a worker, because starting another interpreter would cost more CPU time than all of a
+drill's probing. Attempts overlap, so a connection that hangs never delays the discovery that the route works
+again. An attempt first uses the host that last committed. If that fails, it tries the route's other hosts
+concurrently.
 """
 
 from __future__ import annotations
@@ -39,16 +39,22 @@ _INSERT: Final = b"INSERT INTO %s SELECT %d WHERE pg_try_advisory_xact_lock(1869
 """A backend that waits for a synchronous standby outlives its client. It keeps this lock, so that later attempts return
 at once instead of using up the server's connection slots."""
 _WITHOUT_TABLE: Final = b"SELECT txid_current()"
-"""Also commits only on a primary. A table that the user's program has dropped is not downtime."""
+"""The fallback if the user's program has dropped the table, which is not downtime.
+
+It too succeeds only on a primary.
+"""
 _UNUSABLE_TABLE: Final = "42"
 """The class of SQLSTATEs for missing objects and privileges."""
 
 RETRY_NS: Final = NS_PER_S // 2
 PATIENCE_NS: Final = 3 * RETRY_NS
 LONGER_WAITS: Final = (16, 4, 1)
-"""Every nth attempt since a commit waits n times as long. A slow login succeeds, and at most 8 attempts are open."""
+"""Multipliers for an attempt's timeout: after a commit, every nth attempt waits n times as long.
+
+This lets a slow login succeed eventually, while at most 8 attempts are open at a time.
+"""
 DRAIN_NS: Final = 3 * NS_PER_S
-"""How long a failing probe continues after the workload, whose clients may have been first to see the recovery."""
+"""How long a failing probe continues after the workload ends, because the clients may have seen the recovery first."""
 _NO_ANSWER: Final = "no response"
 
 
@@ -72,7 +78,7 @@ class _Attempt:
 
 @contextlib.contextmanager
 def probing_connections(config: WorkerConfig) -> Iterator[None]:
-    """Run the probe for a with block, if this worker is the one that has it."""
+    """Run the probe during a ``with`` block, if this worker is configured to run it."""
     if not config.probe_dsns:
         yield
         return
@@ -91,7 +97,7 @@ def _connect_poll_without_gil() -> Callable[[Any], int]:
     """Return PQconnectPoll. psycopg's compiled wrapper keeps the GIL, so each SCRAM login would stall the workload."""
     try:
         poll = ctypes.CDLL(sys.modules[pq.PGconn.__module__].__file__).PQconnectPoll
-    except (OSError, AttributeError, KeyError):  # the pure Python wrapper, which releases it
+    except (OSError, AttributeError, KeyError):  # The pure Python wrapper releases the GIL.
         return pq.PGconn.connect_poll
     return lambda pgconn: int(poll(ctypes.c_void_p(pgconn.pgconn_ptr)))
 
@@ -130,7 +136,7 @@ class _Probe:
                 self._serve()
             for attempt in list(self._open):
                 self._fail(attempt)
-        except Exception as error:  # silence would read as a route that never failed
+        except Exception as error:  # Without a record, the route would appear never to have failed.
             self._record(ConnectionAttempt(now_ns(), now_ns(), "probe-failed", repr(error)))
             raise
 
@@ -221,7 +227,9 @@ class _Probe:
     def _close(self, attempt: _Attempt, session: _Session, outcome: AttemptOutcome, error: str) -> None:
         session.pgconn.finish()
         attempt.sessions.remove(session)
-        if os.strerror(errno.ETIMEDOUT) in error:  # libpq has no code for it; either way it is downtime
+        if (
+            os.strerror(errno.ETIMEDOUT) in error
+        ):  # libpq has no error code for this. Both outcomes are downtime.
             outcome = "unanswered"
         attempt.failures[session.host] = outcome, " ".join(error.split())[:ERROR_CHARS_MAX]
         if attempt.untried:
@@ -231,7 +239,10 @@ class _Probe:
             self._fail(attempt)
 
     def _fail(self, attempt: _Attempt) -> None:
-        """Record how the last primary failed. The other hosts mostly report that they are standbys."""
+        """Record the attempt with the error from the last known primary.
+
+        The other hosts usually report only that they are standbys.
+        """
         outcome, error = attempt.failures.get(self._hosts[0], ("unanswered", _NO_ANSWER))
         self._record(ConnectionAttempt(attempt.start_ns, now_ns(), outcome, error))
         self._drop(attempt)

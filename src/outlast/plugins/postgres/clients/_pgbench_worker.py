@@ -33,14 +33,14 @@ class PgbenchWorker(ProgramWorker):
         self._reported_s, self._counted, self._is_committing = 0.0, 0, False
         self._has_lost_client = False
         ended = super()._once()
-        self._restarts = self._has_worked  # a script that fails at once would fail again
+        self._restarts = self._has_worked  # A script that fails immediately would fail again.
         return ended
 
     def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:
-        """Send SIGALRM first: pgbench takes it for the end of its time, and prints its total."""
+        """Send SIGALRM first, which makes pgbench act as if its duration were over and print its total."""
         if self._has_lost_client and self._is_committing and process.poll() is None:
             self._has_lost_client = False
-            process.send_signal(signal.SIGALRM)  # only a new pgbench connects that client again
+            process.send_signal(signal.SIGALRM)  # Only a restart of pgbench reconnects that client.
         if self._stopped and self._is_committing and process.poll() is None:
             if not self._alarm_ns:
                 self._alarm_ns = now_ns()

@@ -1,4 +1,4 @@
-"""Gives a workload's clients the timeouts that a drill states."""
+"""Applies a drill's timeout settings to a workload's clients."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from outlast.workloads.config import WorkerConfig
 
 
 def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:
-    """Return a worker's config with the stated timeouts, in its own deadlines and in its connection string."""
+    """Return a worker's configuration with the timeouts applied to its own deadlines and its connection string."""
     if not timeouts:
         return config
     libpq: dict[str, int | None] = {}
@@ -21,7 +21,7 @@ def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:
             config = replace(config, query_timeout_s=seconds)
         elif name == "connect":
             config = replace(config, connect_timeout_s=seconds)
-            libpq["connect_timeout"] = max(1, round(seconds)) if seconds else 0  # only programs read it
+            libpq["connect_timeout"] = max(1, round(seconds)) if seconds else 0  # Only programs use this.
         elif name in KEEPALIVES:
             libpq[name] = int(seconds) or None
         else:

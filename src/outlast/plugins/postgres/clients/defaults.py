@@ -1,4 +1,4 @@
-"""The settings of a workload's libpq clients, beside libpq's own defaults."""
+"""The settings of a workload's libpq clients, and libpq's defaults to compare them with."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ LIBPQ: Final = DefaultsTable(
     tuple(_TIMEOUTS),
     "host|hostaddr|port|dbname|user|passfile|service|options|application_name|target_session_attrs|ssl.*",
 )
-"""query_timeout is the client's own deadline for an answer, which libpq does not have."""
+"""libpq's defaults. ``query_timeout`` is not a libpq option: it is the client's own deadline for a reply."""
 
 _LIBPQ_NAMES: Final = {"connect": "connect_timeout", "query": "query_timeout"}
 
@@ -42,7 +42,7 @@ def rendered_on_route(cluster: Cluster, workload: WorkloadSpec, kind: str) -> Re
 
 
 def rendered_clients(workload: WorkloadSpec, dsn: str) -> RenderedSettings:
-    """Return the settings of a workload's libpq clients, which connect by dsn."""
+    """Return the settings of a workload's libpq clients that connect with ``dsn``."""
     config = with_timeouts(WorkerConfig(workload.name, "", dsn, 1), workload.timeouts)
     if isinstance(WORKLOADS[workload.name], OwnProgram):  # the only timeout that has an environment variable
         values = {"connect_timeout": str(conninfo_to_dict(config.dsn).get("connect_timeout", 0))}

@@ -1,7 +1,7 @@
-"""Splits a libpq connection string into one string a host, so that each host can be given up on its own.
+"""Splits a libpq connection string into one string for each host, so that each host has its own timeout.
 
-libpq tries the hosts of a string in order, but leaves ``connect_timeout`` to the caller of its non-blocking
-interface: a host that swallows packets would hold up all others.
+libpq tries the hosts in a string in order, but its non-blocking interface leaves ``connect_timeout`` to the
+caller. A host that drops packets would therefore block all of the others.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _FOLLOWING = ("read-write", "primary")
 
 @dataclass(frozen=True, slots=True)
 class ServerEndpoint:
-    """One server to try. name: for errors, as host:port. conninfo: libpq's, of that server alone."""
+    """One server to try. ``name`` is its ``host:port``, and ``conninfo`` is a connection string for it alone."""
 
     name: str
     conninfo: bytes
@@ -29,7 +29,7 @@ class ServerEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class ServerEndpoints:
-    """Where a worker's clients may connect. follows: whether they want the primary, wherever it is."""
+    """The servers that a worker's clients may connect to. ``follows`` is whether they require the primary."""
 
     hosts: tuple[ServerEndpoint, ...]
     follows: bool
@@ -53,7 +53,7 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
         raise ConfigError(str(error), key="dsn") from error
     common = {
         "application_name": "outlast",
-        "client_encoding": "",  # the database's own, whatever PGCLIENTENCODING says
+        "client_encoding": "",  # Use the database's encoding, regardless of PGCLIENTENCODING.
         "gssencmode": "disable",
         "tcp_user_timeout": str(math.ceil(config.tcp_user_timeout_s * 1000)),
         **({"passfile": config.passfile} if config.passfile else {}),
@@ -61,7 +61,7 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
     servers = []
     for host in hosts:
         name = f"{host.get('host') or host.get('hostaddr') or 'local'}:{host.get('port', '5432')}"
-        if name in config.nodes and host.get("options"):  # a server that is not ours does not know its name
+        if name in config.nodes and host.get("options"):  # An external server does not know its node name.
             host["options"] += f" -c outlast.node={config.nodes[name]}"
         servers.append(ServerEndpoint(name, make_conninfo("", **{**common, **host}).encode()))
     return ServerEndpoints(tuple(servers), given.get("target_session_attrs") in _FOLLOWING)

@@ -1,9 +1,11 @@
-"""The lines by which a program reports its operations; docs/guides/test-your-application.md is the reference.
+"""Parses the output lines with which a program reports its operations.
 
-invoke ID               an attempt begins; a retry uses the same ID again
-ok ID                   it was acknowledged
-fail ID CLASS [TEXT]    it certainly did not happen
-info ID CLASS [TEXT]    its outcome is unknown
+    invoke ID               an attempt begins; a retry uses the same ID again
+    ok ID                   the attempt was acknowledged
+    fail ID CLASS [TEXT]    the attempt definitely had no effect
+    info ID CLASS [TEXT]    the attempt's outcome is unknown
+
+The reference is docs/guides/test-your-application.md.
 """
 
 from __future__ import annotations
@@ -16,13 +18,17 @@ from outlast.history.op import Outcome
 from outlast.history.recorder import Recorder
 
 OPEN_MAX: Final = 256
-"""Attempts that one program may have in flight."""
+"""The maximum number of attempts that one program may have in flight."""
 
 _EVENT: Final = re.compile(r"(invoke|ok|fail|info)\s+([0-9]{1,18})(?:\s+(.*))?")
 
 
 class LineRecorder:
-    """Records attempts as they are read. function: their code. They use the recorder's first OPEN_MAX clients."""
+    """Records a program's attempts as its lines are read, using the recorder's first ``OPEN_MAX`` clients.
+
+    Args:
+        function: The recorder's code for the function of these attempts.
+    """
 
     def __init__(self, recorder: Recorder, function: int) -> None:
         self._recorder = recorder

@@ -1,7 +1,7 @@
-"""How an op ended, from what the server said.
+"""Classifies an operation's outcome from the server's response.
 
-The rule is one-sided: FAIL only where the op certainly did not happen, INFO wherever that is open. A wrong
-INFO costs a checker some power, a wrong FAIL or OK makes it lie.
+The classification is conservative: FAIL only if the operation definitely had no effect, and INFO whenever that
+is uncertain. A wrong INFO only weakens a checker, whereas a wrong FAIL or OK makes its verdict wrong.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ _ROLLED_BACK: Final = frozenset(
         "40",  # serialization failure, deadlock
         "42",  # syntax, access rule, undefined table
         "53",  # out of disk, memory, connections
-        "54",  # a limit of the program exceeded
-        "55",  # object not in the state for it, lock not available
+        "54",  # program limit exceeded
+        "55",  # object not in prerequisite state, lock not available
     }
 )
 
@@ -39,22 +39,26 @@ _SYNC_WAIT_DETAIL: Final = b"already committed locally"
 
 
 def outcome_of_error(sqlstate: str, severity: str) -> Outcome:
-    """Return the outcome of an op that was answered with an error.
+    """Return the outcome of an operation that the server answered with an error.
 
-    sqlstate: five characters. severity: not localised (``PG_DIAG_SEVERITY_NONLOCALIZED``).
+    ERROR means that the transaction was rolled back, because once the commit record is written, PostgreSQL can
+    only succeed or PANIC (xact.c, CommitTransaction; RecordTransactionCommit is a critical section). These
+    cases are INFO nevertheless:
 
-    ERROR means that the transaction was rolled back: once a commit record is written PostgreSQL can only
-    succeed or PANIC (xact.c, CommitTransaction; RecordTransactionCommit is a critical section). Still INFO:
+    - FATAL and PANIC (57P01 admin_shutdown, 57P02 crash_shutdown, …). A backend may exit after it writes the
+      commit record and before it replies.
+    - Class 08 and any class that is not listed. The error may come from a pooler or proxy that does not know
+      the outcome.
+    - 23505 (unique violation). The number is unique to this operation, so something has already applied it, for
+      example a load balancer that sent the statement twice.
+    - 40003 (statement completion unknown).
 
-    - FATAL and PANIC (57P01 admin_shutdown, 57P02 crash_shutdown …): a backend may end after its commit
-      record is written and before it could say so;
-    - class 08 and anything not listed: a pooler's or proxy's own error, which knows nothing of the outcome;
-    - 23505: the number is the op's own, so a duplicate of it says that something applied it already,
-      for example a balancer that sent the statement twice;
-    - 40003 says so itself.
+    57014 (query cancelled) is FAIL. A cancellation after the commit, during the wait for a synchronous standby,
+    is reported as a success with a warning instead (see ``is_local_commit``).
 
-    57014, query cancelled, is a failure: a cancel during the wait for a synchronous standby, after the
-    commit, is reported as a warning and success instead (see ``is_local_commit``).
+    Args:
+        sqlstate: The five-character error code.
+        severity: The untranslated severity (``PG_DIAG_SEVERITY_NONLOCALIZED``).
     """
     if severity != "ERROR" or sqlstate in (UNIQUE_VIOLATION, COMPLETION_UNKNOWN):
         return Outcome.INFO
@@ -64,11 +68,12 @@ def outcome_of_error(sqlstate: str, severity: str) -> Outcome:
 
 
 def is_local_commit(notice: pq.abc.PGresult) -> bool:
-    """Return whether a notice says that the commit is local only, the wait for its standby being cancelled.
+    """Return whether a notice reports a commit that is only local, because its wait for a standby was cancelled.
 
-    PostgreSQL warns so in two cases (syncrep.c, SyncRepWaitForLSN): on a cancel (SQLSTATE 01000), after which
-    it reports success, and on termination (57P01 as a *warning*), after which the connection ends. The text
-    is translated on some servers; the name of the function is not, but a proxy may drop it: either will do.
+    PostgreSQL sends this warning in two cases (syncrep.c, SyncRepWaitForLSN). After a query cancellation
+    (SQLSTATE 01000), it goes on to report success. After a termination (57P01, as a *warning*), it closes the
+    connection. Either the source function or the detail text identifies the notice, because some servers
+    translate the text and a proxy may drop the function name.
     """
     field = pq.DiagnosticField
     if notice.error_field(field.SOURCE_FUNCTION) == _SYNC_WAIT_FUNCTION:

@@ -1,10 +1,11 @@
-"""Runs load programs as workers of a run, and records the operations that they report.
+"""Runs external load programs as workers, and records the operations that they report.
 
     python -m outlast.plugins.postgres.clients.own_program CONFIG.json…
 
-A program finds the primary in its environment: PGHOST, PGPORT, PGDATABASE, PGUSER, PGPASSFILE, PGTARGETSESSIONATTRS
-and PGCONNECT_TIMEOUT for libpq, DATABASE_URL for others. It reports operations in the ``line_protocol``, or in lines
-that its workload understands. It is stopped with SIGTERM, and how it ended is recorded as an operation too.
+A program gets its connection settings from the environment: PGHOST, PGPORT, PGDATABASE, PGUSER, PGPASSFILE,
+PGTARGETSESSIONATTRS and PGCONNECT_TIMEOUT for libpq, and DATABASE_URL for other drivers. It reports operations
+in the ``line_protocol``, or in lines that its workload understands. It is stopped with SIGTERM, and its exit is
+also recorded as an operation.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ AGAIN_S: Final = 0.2
 POLL_S: Final = 0.1
 LINE_MAX: Final = 65536
 CLIENTS: Final = OPEN_MAX + 2
-"""The process numbers that one program takes up in a history."""
+"""The number of process IDs that one program occupies in a history."""
 _LINE, _LIFE = OPEN_MAX, OPEN_MAX + 1
 _PLACES: Final = {
     option.keyword.decode(): option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar
@@ -53,7 +54,7 @@ _IN_AUTHORITY: Final = ("host", "port", "user", "dbname")
 
 
 def environment(config: WorkerConfig) -> dict[str, str]:
-    """Return the variables by which a program finds the database; the password is in a file of mode 0600."""
+    """Return the environment variables with a program's connection settings. The password is in a 0600 file."""
     given = {key: str(value) for key, value in conninfo_to_dict(config.dsn).items() if value is not None}
     variables = {name: given[key] for key, name in _PLACES.items() if key in given}
     hosts = given.get("host", "").split(",")
@@ -76,7 +77,7 @@ def environment(config: WorkerConfig) -> dict[str, str]:
 
 
 class ProgramWorker:
-    """Runs one config's program to its end, or until it is told to stop."""
+    """Runs one program until it exits or is asked to stop."""
 
     def __init__(self, config: WorkerConfig) -> None:
         workload: object = WORKLOADS.get(config.workload)
@@ -96,7 +97,7 @@ class ProgramWorker:
         self._env = {**os.environ, **environment(config)}
         self._restarts = workload.restarts
         self._label = ""
-        """The name of a process that runs beside the main one."""
+        """The name of this process if it runs alongside the main one, or else ""."""
         self._count = 0
         self._since_ns = now_ns()
 
@@ -110,7 +111,7 @@ class ProgramWorker:
         self._stopped = True
 
     def run(self) -> None:
-        """Start the program, listen, and note how it ended; again when it is one that is started again."""
+        """Run the program and record its output and its exit. A program that should restart is run again."""
         with probing_connections(self._config), self._recorder:
             while True:
                 code, last = self._once()
@@ -137,7 +138,7 @@ class ProgramWorker:
                 self._log(f"exited with code {code}: {last}")
 
     def _once(self) -> tuple[int, str]:
-        """Run the program once; returns its exit code and its last words."""
+        """Run the program once, and return its exit code and its last error or line of output."""
         try:
             process = subprocess.Popen(
                 list(self._config.argv),
@@ -150,7 +151,7 @@ class ProgramWorker:
             )
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
-        if not self._in_kit:  # the kit's load begins only when each program has placed an order
+        if not self._in_kit:  # The driver kit's load begins only when every program has placed an order.
             self._note(_LIFE, STARTED, Outcome.OK, "")
         assert process.stdout is not None
         os.set_blocking(process.stdout.fileno(), False)
@@ -173,9 +174,9 @@ class ProgramWorker:
                 if process.poll() is not None and not is_open:
                     break
                 if process.poll() is not None and asked_ns and now_ns() - asked_ns > 2e9:
-                    break  # a child of its own holds the pipe
+                    break  # One of its children is keeping the pipe open.
         with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(process.pid, signal.SIGKILL)  # its children would go on writing during the final read
+            os.killpg(process.pid, signal.SIGKILL)  # Its children could write during the final read.
         process.stdout.close()
         # Node, Java and psycopg print more lines after the error itself.
         last = raised if raised and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
@@ -192,7 +193,7 @@ class ProgramWorker:
         return asked_ns
 
     def _heard(self, line: str) -> str:
-        """Record a line that reports an operation, and log it unless it is routine of the driver kit."""
+        """Record the operation that a line reports, and log the line unless it is routine output of the driver kit."""
         recorded = self._attempts.record(line.strip())
         if not (recorded and self._in_kit and line.startswith(("invoke", "ok"))):
             self._log(line)
@@ -206,7 +207,7 @@ class ProgramWorker:
         print(f"{label}: {line}\n" if label else f"{line}\n", end="", flush=True)
 
     def _note(self, client: int, f: str, outcome: Outcome, error: str) -> None:
-        """Record an operation that ended now and began when the one before it had ended."""
+        """Record an operation that ends now. One that an output line reports begins when the previous one ended."""
         now = now_ns()
         self._count += 1
         value = self._count if client == _LINE else NONE

@@ -1,7 +1,8 @@
-"""Brings a person's load program to where the lab's hosts can see it.
+"""Makes the user's load program visible to the lab's hosts.
 
-Hosts have a /tmp, /run and /dev/shm of their own, so a program that lies below one of those is not there for them. Then
-its folder is copied into the client's host, when it is small, or else the files that the command names.
+Each host has a private /tmp, /run and /dev/shm, so it cannot see a program in those directories. In that case,
+the working directory is copied to the client host if it is small. Otherwise, only the files that the command
+names are copied.
 """
 
 from __future__ import annotations
@@ -22,9 +23,13 @@ BYTES_MAX: Final = 32 << 20
 
 
 def stage_program(argv: Sequence[str], folder: Path, into: Path) -> tuple[tuple[str, ...], Path]:
-    """Return a command and its folder as a host sees them, with what it would not see copied to into.
+    """Copy the files that a host cannot see, and return the command and the working directory to use on the host.
 
-    folder: where the person stands. Raises ConfigError when something can't be read.
+    Raises ConfigError if a file cannot be copied.
+
+    Args:
+        folder: The user's working directory.
+        into: The directory for the copies. Its previous contents are deleted.
     """
     try:
         shutil.rmtree(into, ignore_errors=True)
@@ -44,7 +49,7 @@ def stage_program(argv: Sequence[str], folder: Path, into: Path) -> tuple[tuple[
 
 
 def is_hidden(path: Path) -> bool:
-    """Return whether hosts of a lab have something else at a path of the machine."""
+    """Return whether a path is in a directory that each of the lab's hosts replaces with a private one."""
     return any(path == Path(place) or Path(place) in path.parents for place in PRIVATE_PLACES)
 
 
@@ -62,7 +67,7 @@ async def _is_visible(host: Host, argv: Sequence[str]) -> bool:
 
 
 def _brought(word: str, folder: Path, place: Path, aside: Path) -> str:
-    """Return a word of the command, a path in it led to its copy."""
+    """If an argument names a file that hosts cannot see, copy the file. Return the argument to use on the host."""
     path = Path(word)
     named = path if path.is_absolute() else folder / path
     if not _is_file(named) or not is_hidden(named) or Path(sys.prefix) in named.parents:

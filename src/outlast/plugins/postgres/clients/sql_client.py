@@ -1,10 +1,10 @@
-"""One client's connection: its state, and everything about it that is not the hot path.
+"""The connection state machine of one SQL client. The hot path of sending operations is in ``sql_worker``.
 
     WAITING ──▶ CONNECTING ──▶ PREPARING ──▶ IDLE ◀──▶ BUSY ──▶ PAUSED (refused) ──▶ IDLE
        ▲            │              │          │         │
        └────────────┴── failed ────┴── lost ──┴─────────┘
 
-A failed or lost connection makes the client try the next host; when all were tried it waits a little first.
+When a connection fails or is lost, the client tries the next host. After it has tried all hosts, it backs off.
 A client never blocks: the worker's loop calls it when its socket is ready or its deadline has passed.
 """
 
@@ -30,7 +30,7 @@ STATEMENT_NAME: Final = b"op"
 
 
 class ClientState(IntEnum):
-    """Where a client is."""
+    """The state of a client's connection."""
 
     WAITING = 0
     CONNECTING = 1
@@ -41,7 +41,12 @@ class ClientState(IntEnum):
 
 
 class Sockets:
-    """The sockets that a worker waits for, and whose they are. alarm_ns: no client's deadline is earlier."""
+    """Polls the sockets of a worker's clients.
+
+    Attributes:
+        clients: The client that owns each file descriptor.
+        alarm_ns: A lower bound on the earliest deadline of any client.
+    """
 
     __slots__ = ("_epoll", "alarm_ns", "clients", "poll")
 
@@ -52,36 +57,40 @@ class Sockets:
         self.alarm_ns = 0
 
     def wake_by(self, deadline_ns: int) -> None:
-        """Have the worker check the deadlines at deadline_ns, if not before."""
+        """Make the worker check the deadlines no later than ``deadline_ns``."""
         self.alarm_ns = min(self.alarm_ns, deadline_ns)
 
     def watch(self, fd: int, events: int, client: SqlClient) -> None:
-        """Wait for events of fd from now on, in place of any other."""
+        """Poll ``fd`` for ``events``, instead of any events that were registered before."""
         try:
             self._epoll.modify(fd, events)
-        except FileNotFoundError:  # new, or the kernel dropped it because libpq closed and opened it again
+        except FileNotFoundError:  # It is new, or the kernel dropped it when libpq closed and reopened it.
             self._epoll.register(fd, events)
         self.clients[fd] = client
 
     def unwatch(self, fd: int) -> None:
-        """Wait for fd no longer; it may be closed already."""
+        """Stop polling ``fd``, which may already be closed."""
         self.clients.pop(fd, None)
         with suppress(OSError):
             self._epoll.unregister(fd)
 
     def close(self) -> None:
-        """Free the poller."""
         self._epoll.close()
 
 
 class SqlClient:
-    """One client: at most one connection, at most one op open.
+    """A client with at most one connection and at most one operation in flight.
 
-    index: its number in the recorder. deadline_ns: when WAITING or PAUSED ends and CONNECTING, PREPARING and
-    BUSY have lasted too long. failures: rounds or ops that failed since the last success. committed_locally,
-    rows, error: what the open op was answered with so far. last_error: why it is not connected. refused: all
-    hosts were tried in vain and it waits to try again. down_ns: since when only the loss of its connection has kept it
-    from sending, or 0.
+    Attributes:
+        index: The client's number in the recorder.
+        deadline_ns: When WAITING or PAUSED ends, or when CONNECTING, PREPARING or BUSY times out.
+        failures: The number of failed operations and rounds of connection attempts since the last success.
+        rows: The result of the current operation, if it has arrived.
+        error: The error of the current operation, if there is one.
+        committed_locally: Whether the server warned that the current operation's commit is only local.
+        last_error: Why the client last lost its connection or failed to connect.
+        refused: Whether the client is backing off after it failed to connect to every host.
+        down_ns: The time since which only the lost connection has kept the client from sending, or 0.
     """
 
     __slots__ = (
@@ -132,14 +141,12 @@ class SqlClient:
         self._statement = statement
         self._sockets = sockets
         self._rng = Random(f"{config.seed}/{config.first_process + index}")
-        self._turn = (
-            index  # clients start at different hosts, so that some client tries each of them at any time
-        )
+        self._turn = index  # Clients start at different hosts, so that all hosts are tried at once.
         self._tried = 0
         self.failures = 0
 
     def connect(self, now_ns: int) -> None:
-        """Start to connect to the host whose turn it is."""
+        """Start connecting to the current host."""
         endpoint = self._endpoints.hosts[self._turn % len(self._endpoints.hosts)]
         self.state = ClientState.CONNECTING
         self.refused = False
@@ -154,7 +161,7 @@ class SqlClient:
             self.give_up(now_ns, self._message())
 
     def on_setup_event(self, now_ns: int) -> bool:
-        """Go on with connecting or preparing; return True once the client has become idle."""
+        """Continue connecting or preparing the statement. Return True once the client is idle."""
         if self.state == ClientState.CONNECTING:
             return self._go_on_connecting(now_ns)
         return self._go_on_preparing(now_ns)
@@ -200,7 +207,7 @@ class SqlClient:
         return True
 
     def give_up(self, now_ns: int, reason: str) -> None:
-        """Drop the connection and turn to the next host, after a pause once all hosts were tried."""
+        """Close the connection and move on to the next host. Back off first if all hosts have been tried."""
         self.last_error = " ".join(reason.split())
         was_connecting = self.state in (ClientState.CONNECTING, ClientState.PREPARING)
         if not was_connecting and not self.down_ns:
@@ -216,12 +223,12 @@ class SqlClient:
         self._set_deadline(now_ns + pause_ns)
 
     def pause(self, now_ns: int) -> None:
-        """Keep the connection but send nothing for a while: the server refused the op."""
+        """Back off after the server rejected an operation, but keep the connection."""
         self.state = ClientState.PAUSED
         self._set_deadline(now_ns + self._pause_ns())
 
     def rest(self, until_ns: int) -> None:
-        """Keep the connection and send nothing until then: the workload's own pause between ops."""
+        """Stay idle until ``until_ns``, for the workload's pause between operations."""
         self.state = ClientState.PAUSED
         self._set_deadline(until_ns)
 
@@ -230,13 +237,13 @@ class SqlClient:
         self._sockets.wake_by(deadline_ns)
 
     def _pause_ns(self) -> int:
-        """Return half to one and a half of a length that doubles from failure to failure, bounded."""
+        """Return the next backoff delay, which doubles with each failure up to a limit and has ±50% jitter."""
         length_s = min(self._config.retry_min_s * 2 ** min(self.failures, 30), self._config.retry_max_s)
         self.failures += 1
         return int(length_s * (0.5 + self._rng.random()) * NS_PER_S)
 
     def drop(self) -> None:
-        """Close the connection, if there is one, and wait."""
+        """Close the connection, if there is one, and return to WAITING."""
         self._unwatch()
         if self.pgconn is not None:
             self.pgconn.notice_handler = None

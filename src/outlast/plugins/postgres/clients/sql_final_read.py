@@ -1,4 +1,4 @@
-"""The final read of PostgreSQL's tables: from the primary, and a content hash of each from every node."""
+"""The final read of a PostgreSQL cluster: the values from the primary, and a hash of each table from every node."""
 
 from __future__ import annotations
 
@@ -33,13 +33,14 @@ LAST_LOOK_S: Final = 10.0
 EXCUSED_S: Final = 2.0
 POLL_S: Final = 0.05
 UNPOSITIONED_POLL_S: Final = 1.0
-"""Longer, because each attempt reads the tables."""
-# Transactions that began after this connection are not the load's: an attached cluster has other clients too.
+"""The poll interval if WAL positions are not visible. It is longer because each attempt reads the tables."""
+# An attached cluster has other clients. Transactions that began after this connection are not the workload's.
 _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
 AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid())
 """
-# Extensions such as repmgr keep writing to theirs. On an attached cluster, only Outlast's own schema is read.
+# Tables that belong to extensions are excluded, because some, such as repmgr, keep writing to them. On an
+# attached cluster, only Outlast's own schema is read.
 _ALL_TABLES: Final = """
 SELECT c.oid::regclass::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relkind = 'r' AND relpersistence = 'p' AND nspname NOT IN ('pg_catalog', 'information_schema')
@@ -50,11 +51,16 @@ ORDER BY 1
 
 
 class SqlFinalRead:
-    """Reads the tables of workloads back.
+    """Reads back the workloads' tables at the end of a run.
 
-    The values come from the primary on the newest timeline; each node is compared once it has replayed that primary's
-    last LSN. recovered: False when the cluster has been waited for in vain already, so a short wait will do.
-    excused: nodes with a fault that is never healed. They are compared if they keep up, and never count as missing.
+    The values come from the primary on the newest timeline. Each node is compared once it has replayed up to
+    that primary's LSN.
+
+    Args:
+        recovered: False if the wait for the cluster to recover has already timed out. The nodes then get only a
+            short time to catch up.
+        excused: The nodes with a fault that is never healed. They are compared if they keep up, and are never
+            reported as missing.
     """
 
     def __init__(
@@ -82,7 +88,7 @@ class SqlFinalRead:
         }
 
     async def read(self) -> FinalRead:
-        """Read everything. Raises ClusterError without a primary, and while commits wait on it."""
+        """Perform the final read. Raises ClusterError if there is no primary, or if its commits remain blocked."""
         cluster = self._cluster
         primary = (await cluster.view()).primary
         if primary is None:
@@ -113,7 +119,7 @@ class SqlFinalRead:
             values = {name: await values_of(connection, query) for name, query in self._queries.items()}
             starts = await timeline_starts(connection, shown.timeline)
         except (psycopg.Error, OSError) as error:
-            # A damaged page, say. What it means is the drill's business.
+            # For example, a page is damaged. The caller decides what that means for the drill.
             raise ClusterError(f"cannot read the data back from {primary}: {str(error).strip()}") from error
         finally:
             await connection.close()
@@ -137,7 +143,7 @@ class SqlFinalRead:
     async def _strays(
         self, primary: str, contents: Mapping[str, NodeContent | None]
     ) -> dict[str, dict[str, I64]]:
-        """Return what those nodes hold that answer and do not hold what the primary does."""
+        """Read the values from the responsive nodes whose contents differ from the primary's or are unknown."""
         expected = contents[primary]
         strays = {}
         for node, content in contents.items():
@@ -160,9 +166,9 @@ class SqlFinalRead:
         return await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S))
 
     async def _content(self, node: str, primary: str, goal: ServerView) -> NodeContent | None:
-        """Return what a node holds once it has replayed up to the primary's position; None when it does not get there.
+        """Return a node's table hashes once it has replayed up to the primary's position, or None on a timeout.
 
-        Where positions are not shown, it has got there when it holds the same as the primary.
+        If WAL positions are not visible, the node counts as caught up when its hashes equal the primary's.
         """
         content = None
         patience_s = EXCUSED_S if node in self._excused else self._patience_s
@@ -183,7 +189,7 @@ class SqlFinalRead:
                 finally:
                     await connection.close()
             except (psycopg.Error, OSError, TimeoutError):
-                pass  # not up yet: what matters is whether it is up at the deadline
+                pass  # The node may not be up yet, so retry until the deadline.
             await asyncio.sleep(pause_s if content is None else UNPOSITIONED_POLL_S)
             pause_s = min(1.5 * pause_s, UNPOSITIONED_POLL_S)
         return None
@@ -194,8 +200,11 @@ class SqlFinalRead:
 
 
 async def _waiting_commits(connection: Connection, primary: str) -> str:
-    """Return how many commits still wait for a standby: what they wrote may be on the standby already and is not yet
-    visible on the primary (syncrep.c: the wait comes before the transaction leaves the list of those that run)."""
+    """Describe how many commits are still waiting for a synchronous standby, or return "" if there are none.
+
+    Their rows may already be visible on a standby but not yet on the primary, because a transaction counts as
+    running until the wait is over (syncrep.c).
+    """
     cursor = await connection.execute(_WAITING)
     row = await cursor.fetchone()
     waiting = 0 if row is None else row[0]
@@ -203,7 +212,7 @@ async def _waiting_commits(connection: Connection, primary: str) -> str:
 
 
 async def values_of(connection: Connection, query: str) -> I64:
-    """Return a query's one bigint column as an array, streamed. A table that is gone holds nothing."""
+    """Stream a query's single bigint column into an array. A table that does not exist counts as empty."""
     chunks = []
     try:
         async with connection.cursor().copy(f"COPY ({query}) TO STDOUT".encode()) as copy:
@@ -222,7 +231,7 @@ async def _hashes(connection: Connection, node: str, lsn: int, tables: Sequence[
             row = await (await connection.execute(content_sql(table).encode())).fetchone()
         except psycopg.errors.UndefinedTable:
             row = (0, NO_TABLE)
-        except psycopg.errors.UndefinedFunction:  # some extension's type has no hash; all have a text
+        except psycopg.errors.UndefinedFunction:  # Some extension types cannot be hashed, except as text.
             row = await (await connection.execute(text_content_sql(table).encode())).fetchone()
         assert row is not None
         counts[table], hashes[table] = row
@@ -230,14 +239,14 @@ async def _hashes(connection: Connection, node: str, lsn: int, tables: Sequence[
 
 
 def content_sql(table: str) -> str:
-    """Return the query for (row count, content hash as text) of a table.
+    """Return a query for a table's row count and its content hash as text.
 
-    The hash is the sum of a 64-bit hash of each row, so it does not depend on the order in which a node
-    stores them; one pass, about 0.2 s for a million small rows. It needs PostgreSQL 14.
+    The hash is the sum of a 64-bit hash of each row, so it does not depend on the physical order of the rows.
+    It takes one pass, about 0.2 s for a million small rows, and requires PostgreSQL 14.
     """
     return f"SELECT count(*), coalesce(sum(hash_record_extended(t.*, 0)), 0)::text FROM {table} AS t"
 
 
 def text_content_sql(table: str) -> str:
-    """Return the query of ``content_sql`` for a table with a type that has no hash of its own: slower, by its text."""
+    """Return a slower variant of ``content_sql`` that hashes rows as text, for types without a hash function."""
     return f"SELECT count(*), coalesce(sum(hashtextextended(t::text, 0)), 0)::text FROM {table} AS t"

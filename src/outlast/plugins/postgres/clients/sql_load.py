@@ -1,4 +1,4 @@
-"""Prepares a load of SQL: checks the cluster, creates the tables, and gives each worker its connection."""
+"""Prepares an SQL workload: checks the cluster, creates the tables, and configures each worker's connection."""
 
 from __future__ import annotations
 
@@ -31,8 +31,11 @@ _PRIMARY_TIMEOUT_S: Final = 5.0
 _PRIMARY_POLL_S: Final = 0.25
 SETUP_TIMEOUT_S: Final = 10.0
 PACED_LATE_MAX_S: Final = 2.0
-"""A paced workload sends its ops in bursts, so some wait for earlier ones. Like the application that it stands for, it
-runs late when a commit is slow, and then catches up."""
+"""How late a paced workload may send an operation.
+
+It sends its operations in bursts, so some wait for earlier ones. Like the application that it simulates, it
+falls behind when a commit is slow, and then catches up.
+"""
 
 
 def check_servers(workload: SendsSql, spec: ClusterSpec) -> None:
@@ -56,7 +59,7 @@ def _no_servers(workload: SendsSql, spec: ClusterSpec) -> UnavailableError:
 
 
 async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequence[str] = ()) -> None:
-    """Run a workload's set-up on the primary, or other statements instead.
+    """Run a workload's ``setup`` on the primary, or ``statements`` instead if there are any.
 
     Raises ClusterError, or UnavailableError for a missing extension.
     """
@@ -77,7 +80,7 @@ async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequen
         )
         async with connection:
             await _execute(connection, statements or workload.setup)
-    except psycopg.errors.FeatureNotSupported as error:  # an extension that this PostgreSQL comes without
+    except psycopg.errors.FeatureNotSupported as error:  # This PostgreSQL lacks a required extension.
         raise UnavailableError(
             f"the workload {workload.name} requires a feature that is not available on {primary}: "
             f"{error.diag.message_primary}",
@@ -91,7 +94,7 @@ async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequen
 
 
 def connected(context: LoadContext, spec: WorkloadSpec, base: WorkerConfig) -> WorkerConfig:
-    """Return a worker's configuration with the route to the primary and the stated timeouts."""
+    """Return a worker's configuration with the route to the primary and the drill's timeouts."""
     config = replace(
         base,
         dsn=route(context.cluster, context.route, Role.PRIMARY).dsn,
@@ -118,7 +121,7 @@ async def sql_configs(
         pinned = [_pinned(cluster, base, node, "on") for node in nodes]
         return [with_timeouts(config, spec.timeouts) for config in pinned]
     configs = [base] if spec.clients.follow else []
-    if readers := base.params.get("readers"):  # they start at different hosts, so that every node is read
+    if readers := base.params.get("readers"):  # They start at different hosts, to cover every node.
         name, dsn = f"{spec.name}-readers", route(cluster, context.route, Role.STANDBY).dsn
         configs.append(replace(base, name=name, dsn=dsn, clients=readers, reads_only=True))
     if isinstance(cluster, ConfinesLoad):
@@ -156,7 +159,8 @@ def _sessions(
         if _pins_sessions(cluster):
             config = replace(config, query_timeout_s=SESSION_QUERY_TIMEOUT_S)
         if not spec.clients.pinned and not workload.statement:
-            # This workload also reads. Nobody asked for reads from standbys, which its checks would find stale.
+            # This workload also reads. Keep it off the standbys unless the drill asked for pinned clients,
+            # because its checkers would report stale reads.
             config = replace(config, dsn=make_conninfo(config.dsn, target_session_attrs="read-write"))
         yield config
 
@@ -175,7 +179,7 @@ async def _execute(connection: Connection, statements: Sequence[str]) -> None:
 
 
 def _spread(config: WorkerConfig, dsns: Sequence[str]) -> Iterator[WorkerConfig]:
-    """Divide a worker's clients, and its rate with them, among the machines that dsns leave from."""
+    """Divide a worker's clients and its rate among ``dsns``, each of which connects from a different machine."""
     for place, dsn in enumerate(dsns[: config.clients]):
         clients = len(range(place, config.clients, len(dsns)))
         rate = config.rate_per_s and config.rate_per_s * clients / config.clients
@@ -184,6 +188,6 @@ def _spread(config: WorkerConfig, dsns: Sequence[str]) -> Iterator[WorkerConfig]
 
 
 def read_only_nodes(spec: ClusterSpec) -> tuple[NodeSpec, ...]:
-    """Return the nodes that only serve reads; where there are none, all that start as standbys."""
+    """Return the read-only nodes or, if there are none, all nodes that start as standbys."""
     read_only = tuple(node for node in spec.nodes if node.role == "read-only")
     return read_only or tuple(node for node in spec.nodes if node.role == "standby")

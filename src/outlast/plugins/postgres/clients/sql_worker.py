@@ -1,18 +1,18 @@
-"""Many clients on raw, non-blocking libpq in one epoll loop, without threads or asyncio: the fast path of a load.
+"""The workload's fast path: many clients on non-blocking libpq in one epoll loop, without threads or asyncio.
 
-What counts as an acknowledgement: the *end* of the reply (ReadyForQuery), not its rows. In the extended
-protocol a server outside a transaction block sends the rows and "INSERT 0 1" before it commits; the commit,
-and the wait for a synchronous standby, come with Sync. So rows followed by an error did not happen, rows
-followed by a lost connection are unknown, and rows followed by a warning from the synchronous wait are
-committed locally only.
+An operation is acknowledged by the *end* of the reply (ReadyForQuery), not by its rows. In the extended query
+protocol, a server outside a transaction block sends the rows and "INSERT 0 1" before it commits. The commit,
+and the wait for a synchronous standby, happen at Sync. So if the rows are followed by an error, the operation
+may have been rolled back (see ``outcome``). If they are followed by a lost connection, its outcome is unknown.
+If they are followed by a warning from the synchronous wait, it is committed only locally.
 
-Open loop: op k is due at start + k / rate, whatever became of earlier ones, and goes to a client that is
-free. One that no client could send late_max_s after it was due is recorded as failed, "not sent", at its due
-time, so an outage shows in the availability in full and is not followed by a burst. The clock of an op that
-is sent starts when it is sent, or when it was due if it had to wait for a connection.
+In an open loop, operation k is due at start + k / rate, regardless of earlier operations, and goes to any idle
+client. If no client can send it within ``late_max_s``, it is recorded as failed ("not sent") at its due time.
+An outage therefore counts in full against availability, and is not followed by a burst. An operation's latency
+is measured from when it is sent, or from when it was due if it had to wait for a connection.
 
-Closed loop: each client sends its next op when the last one has ended; a
-client that cannot connect, or is refused, makes one failed op of each attempt.
+In a closed loop, each client sends its next operation when the previous one has ended. Each failed round of
+connection attempts, and each rejected statement, is recorded as one failed operation.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from outlast.workloads.base import Invocation, Options, Workload
 from outlast.workloads.config import WorkerConfig
 
 TICK_NS: Final = 10_000_000
-"""The shortest time between two checks of the deadlines: timeouts and pauses are exact to this."""
+"""The minimum interval between checks of the deadlines, and so the resolution of timeouts and pauses."""
 
 SLEEP_MAX_NS: Final = 50_000_000
 """The longest sleep, and so the longest delay of ``stop``: Python resumes a sleep that a signal interrupts."""
@@ -49,14 +49,15 @@ SLEEP_MAX_NS: Final = 50_000_000
 _TIMELINE_DIGITS: Final = 8
 _BINARY: Final = 1
 _EVENTS_MAX: Final = 64
-# Looked up once: finding a member of an enum or a class method costs as much as half a system call.
+# These are looked up once, because looking up an enum member or a class method costs half as much as a system
+# call.
 _from_bytes: Final = int.from_bytes
 _TUPLES_OK: Final = int(pq.ExecStatus.TUPLES_OK)
 _IDLE, _BUSY, _PAUSED, _WAITING = ClientState.IDLE, ClientState.BUSY, ClientState.PAUSED, ClientState.WAITING
 
 
 class SqlWorker:
-    """Drives the clients of one config. Raises ConfigError or HistoryError when it cannot start."""
+    """Runs the clients of one worker configuration. Raises ConfigError or HistoryError if it cannot start."""
 
     needs_gc = False
     """The loop creates no reference cycles, and a collection would show up as latency."""
@@ -89,7 +90,7 @@ class SqlWorker:
         ]
         self._idle: deque[SqlClient] = deque()
         self._sending = False
-        self._back_to_back = False  # sending, and each answer is followed by the next op at once
+        self._back_to_back = False  # Whether each reply is immediately followed by the next operation.
         self._stop_ns = config.stop_ns or NEVER
         self._tick_ns = 0  # the deadlines are not checked again before this
         self._due_count = 0
@@ -104,12 +105,12 @@ class SqlWorker:
         return workload.generator(process, Random(f"{config.seed}/{process}"), options)
 
     def stop(self) -> None:
-        """Send no more ops; ``run`` returns once those open have ended, or drain_s later."""
+        """Stop sending. ``run`` returns once the operations in flight have ended, or after ``drain_s`` at most."""
         self._stop_ns = min(self._stop_ns, now_ns())
         self._back_to_back = False
 
     def run(self) -> None:
-        """Run to the end of the config's time. Whatever was sent is on record whenever this process dies."""
+        """Run until the configured stop time. Every operation that was sent is recorded, even if this process dies."""
         try:
             with probing_connections(self._config):
                 self._load()
@@ -148,7 +149,7 @@ class SqlWorker:
                 self._send_waiting(client, NEVER)
 
     def _drain(self) -> None:
-        """Let open ops end, for a bounded time."""
+        """Wait up to ``drain_s`` for the operations in flight, then close all connections."""
         until_ns = now_ns() + int(self._config.drain_s * NS_PER_S)
         while any(client.state is _BUSY for client in self._clients) and now_ns() < until_ns:
             self._check_deadlines(now_ns())
@@ -202,7 +203,7 @@ class SqlWorker:
             else:
                 client.give_up(now, f"no connection within {self._config.connect_timeout_s:g} s")
 
-    # One op: sent, answered, next. This is the hot path of a closed loop.
+    # The hot path of a closed loop: send an operation, handle its reply, and send the next.
 
     def _send(self, client: SqlClient, at_ns: int) -> None:
         value, params, key, _ = next(client.calls)
@@ -214,8 +215,8 @@ class SqlWorker:
         if len(self._formats) != len(params):
             self._formats = [_BINARY] * len(params)
         try:
-            # A message or two of a few hundred bytes with nothing else in flight: libpq's own flush sends it
-            # whole.
+            # No explicit flush is needed. This is only a few hundred bytes with nothing else in flight, so
+            # libpq's own flush sends all of it.
             if self._prepared:
                 pgconn.send_query_prepared(STATEMENT_NAME, params, self._formats, _BINARY)
             else:
@@ -254,7 +255,7 @@ class SqlWorker:
         client.committed_locally = False
         client.failures = 0
         if self._back_to_back:
-            self._send(client, at_ns + 1)  # an op of one process never touches the one before
+            self._send(client, at_ns + 1)  # Consecutive operations of a process must not share a timestamp.
         elif self._sending and self._pause_ns:
             client.rest(at_ns + self._pause_ns)
         else:
@@ -278,10 +279,10 @@ class SqlWorker:
         else:
             self._idle.append(client)
 
-    # What goes wrong.
+    # Error handling
 
     def _on_error(self, client: SqlClient, at_ns: int) -> None:
-        """Complete an op that the server answered with an error; the connection may still be good."""
+        """Record an operation that the server answered with an error. The connection may still be usable."""
         if client.error is None:
             self._lose(client, "the query returned no rows")
             return
@@ -298,7 +299,7 @@ class SqlWorker:
             self._on_idle(client)
 
     def _lose(self, client: SqlClient, reason: str) -> None:
-        """Complete an op whose connection is lost or given up, and turn to the next host."""
+        """Record an operation whose connection was lost or timed out, and move on to the next host."""
         reason = self._complete_lost(client, reason)
         client.give_up(now_ns(), reason)
 
@@ -309,15 +310,15 @@ class SqlWorker:
         return reason
 
     def _outcome_of_loss(self, client: SqlClient) -> Outcome:
-        """Return how an op ended whose end was never told."""
+        """Return the outcome of an operation whose reply never completed."""
         return Outcome.LOCAL if client.committed_locally else Outcome.INFO
 
     def _on_unasked(self, client: SqlClient) -> None:
-        """Take what a server says while no op is open; mostly that it is going away."""
+        """Handle a message that arrives with no operation in flight. Usually, the server is shutting down."""
         assert client.pgconn is not None
         try:
             client.pgconn.consume_input()
-            client.pgconn.is_busy()  # parses it
+            client.pgconn.is_busy()  # This parses the input.
             if client.pgconn.status == pq.ConnStatus.OK:
                 return
             reason = client.pgconn.get_error_message("utf-8")
@@ -327,13 +328,13 @@ class SqlWorker:
             self._idle.remove(client)
         client.give_up(now_ns(), reason)
 
-    # Ops that were not sent.
+    # Scheduling, and operations that were not sent
 
     def _invoke(self, index: int, call: Invocation, at_ns: int) -> None:
         self._recorder.invoke(index, self._f, call.value, at_ns, call.key)
 
     def _send_due(self, start_ns: int, now: int, rate_per_s: float) -> int:
-        """Send the ops that are due and return when to come back, ns, unless a client becomes free before."""
+        """Send the operations that are due, and return when to call this again if no client becomes idle first."""
         late_max_ns = int(self._config.late_max_s * NS_PER_S)
         while (due_ns := start_ns + self._due_ns(rate_per_s)) <= now:
             if self._idle:
@@ -348,7 +349,7 @@ class SqlWorker:
         return due_ns
 
     def _send_waiting(self, client: SqlClient, due_ns: int) -> None:
-        """Send an op. Its wait for a connection since due_ns is part of it; a delay of this process is not."""
+        """Send an operation. Its latency includes any wait for a connection since ``due_ns``, but not our delays."""
         now = now_ns()
         at_ns, client.down_ns = min(now, max(due_ns, client.down_ns or now)), 0
         self._send(client, at_ns)
@@ -356,16 +357,17 @@ class SqlWorker:
             client.deadline_ns = now + self._timeout_ns
 
     def _due_ns(self, rate_per_s: float) -> int:
-        """Return when the next op is due, ns since the start."""
+        """Return when the next operation is due, in ns since the start."""
         if self._paced is None:
             return int(self._due_count * NS_PER_S / rate_per_s)
         stretched = self._paced.rate_per_s / rate_per_s
         return int(self._paced.due_s(self._due_count) * stretched * NS_PER_S)
 
     def _record_unsent(self, start_ns: int, until_ns: int, rate_per_s: float) -> None:
-        """Record what was due before the end and still waited for a free client.
+        """Record the operations that were due before the end and were still waiting for an idle client.
 
-        In a rhythm of bursts the last ones of a burst wait for the first: those are not late yet.
+        In a paced workload, the last operations of a burst wait for the first ones, so they are omitted unless
+        they are already late.
         """
         if self._paced is not None and any(client.state is _BUSY for client in self._clients):
             until_ns -= int(self._config.late_max_s * NS_PER_S)

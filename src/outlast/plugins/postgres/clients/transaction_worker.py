@@ -1,15 +1,16 @@
-"""A worker whose ops are transactions of several statements: BEGIN, the steps, COMMIT, one round trip each.
+"""A worker whose operations are transactions. BEGIN, each step and COMMIT take one round trip each.
 
     BEGIN ──▶ step 1 … step n ──▶ COMMIT ──▶ acknowledged
-                   │                  └── lost: unknown
-                   └── refused or lost: certainly did not happen ──▶ ROLLBACK
+                 │                  └── connection lost: unknown
+                 └── rejected or connection lost: definitely failed ──▶ ROLLBACK
 
-The end of the reply to COMMIT is the acknowledgement. Until COMMIT is sent no server can commit, so whatever goes
-wrong before is a certain failure; from then on the rules of ``outcome`` hold. Everything about connections, due
-times and ops that were not sent is the plain worker's.
+The end of the reply to COMMIT is the acknowledgement. No server can commit before COMMIT is sent, so any
+earlier error is a definite failure. After that, the rules in ``outcome`` apply. ``SqlWorker`` handles
+connections, scheduling and unsent operations.
 
-A server in hot standby has no serializable transactions (PostgreSQL manual, "Hot Standby: Caveats"), so readers of
-any node ask for repeatable read there: each read is a snapshot, which is what a standby can promise.
+A hot standby does not support serializable transactions (PostgreSQL manual, "Hot Standby: Caveats"). Read-only
+clients, which may connect to any node, therefore use repeatable read instead. Each of their reads sees one
+snapshot, which is the most that a standby can guarantee.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from outlast.workloads.base import Invocation, Txn
 from outlast.workloads.config import WorkerConfig
 
 CONFLICTS: Final = ("40001", "40P01")
-"""Serialization failure and deadlock: the database keeping its promise, not trouble, so nobody pauses for it."""
+"""Serialization failure and deadlock. These are normal results of isolation, so a client does not back off."""
 
 
 _BEGIN_AT: Final = -1
@@ -38,7 +39,7 @@ _OK: Final = (int(pq.ExecStatus.COMMAND_OK), int(pq.ExecStatus.TUPLES_OK))
 
 
 class _Open:
-    """A transaction under way. place: of the step that was sent last; past the steps it is COMMIT."""
+    """A transaction in progress. ``place`` is the index of the last step sent, and is past the end for COMMIT."""
 
     __slots__ = ("answers", "identity", "lsn", "place", "refusal", "txn")
 
@@ -55,7 +56,7 @@ class _Open:
         return self.place >= len(self.txn.steps)
 
     def take(self, result: pq.abc.PGresult) -> bool:
-        """Keep what a step was answered; False when a row that it needed is not there."""
+        """Store a step's result. Return False if the step needed a row and returned none."""
         if result.ntuples == 0:
             self.answers.append(None)
             return not self.txn.steps[self.place].needed
@@ -66,7 +67,7 @@ class _Open:
 
 
 class TransactionWorker(SqlWorker):
-    """Drives the clients of one config through transactions. Raises as Worker does."""
+    """Runs the clients of one worker configuration with transactions. Raises the same errors as SqlWorker."""
 
     def __init__(self, config: WorkerConfig) -> None:
         super().__init__(replace(config, prepared=False))
@@ -139,7 +140,7 @@ class TransactionWorker(SqlWorker):
             self._on_idle(client)
 
     def _on_error(self, client: SqlClient, at_ns: int) -> None:
-        """Take an error of the server: before COMMIT it is a failure, whatever it says."""
+        """Handle an error from the server. Any error before COMMIT is a definite failure."""
         assert client.error is not None
         sqlstate, severity, text = error_text(client.error)
         running = self._open[client.index]
@@ -157,7 +158,7 @@ class TransactionWorker(SqlWorker):
         self._execute(client, _ROLLBACK)
 
     def _end(self, client: SqlClient, at_ns: int, outcome: Outcome, text: str) -> None:
-        """Complete an op that was not acknowledged; the connection is good."""
+        """Record an operation that was not acknowledged, on a connection that is still usable."""
         self._recorder.complete(client.index, self._recorder.tag(outcome, error=text), 0, at_ns)
         client.committed_locally = False
         if text.startswith("25006") and self._follows:
