@@ -1,7 +1,8 @@
-"""Suite ``application``: what an application's users see of a failover that comes amid open transactions.
+"""Suite ``application``: what an application's users experience when a failover interrupts open transactions.
 
-The check is a small application: each client holds a connection, runs two-statement transactions with a pause between
-the statements, and reconnects when its connection drops. The drills do the same through HAProxy and PgBouncer.
+The test simulates a small application. Each client holds a connection, runs two-statement transactions with a
+pause between the statements, and reconnects when its connection drops. The suite's drills do the same through
+HAProxy and PgBouncer.
 """
 
 from __future__ import annotations
@@ -36,7 +37,16 @@ TABLE: Final = "outlast_suite_application"
 
 @dataclass(slots=True)
 class _Seen:
-    """What all users saw. done: (monotonic ns, seconds) of each committed transaction; acked: its number."""
+    """The combined results of all clients.
+
+    Attributes:
+        done: The monotonic completion time in ns, and the duration in seconds, of each committed transaction.
+        acked: The number that each committed transaction inserted.
+        dropped: How many transactions were interrupted.
+        unsure: How many of those were interrupted during COMMIT.
+        refused: How many connection attempts failed.
+        longest_s: The longest time that a client waited for its next commit.
+    """
 
     done: list[tuple[int, float]] = field(default_factory=list)
     acked: list[int] = field(default_factory=list)
@@ -110,7 +120,7 @@ async def _open_transactions(stage: Stage) -> Sequence[Finding]:
 
 
 async def _client(dsn: str, number: int, seen: _Seen, over: asyncio.Event) -> None:
-    """Be one user until over: one transaction after another, connecting anew whenever the connection is lost."""
+    """Run transactions until ``over`` is set, and reconnect whenever the connection is lost."""
     count = 0
     last_ns = now_ns()
     while not over.is_set():
@@ -135,7 +145,7 @@ async def _client(dsn: str, number: int, seen: _Seen, over: asyncio.Event) -> No
                         await connection.execute(f"INSERT INTO {TABLE} VALUES (%s, 2)", (unique,))
                         committing = True
                         await connection.commit()
-                        if unwaited:  # reported as a success, and it may be lost
+                        if unwaited:  # The commit succeeded only locally, so it may be lost.
                             raise OSError(unwaited[0])
                     except (psycopg.Error, OSError):
                         seen.dropped += 1
@@ -149,7 +159,7 @@ async def _client(dsn: str, number: int, seen: _Seen, over: asyncio.Event) -> No
 
 
 def _dsn(cluster: Cluster) -> str:
-    """Return what leads past the lab's published ports to whoever takes writes."""
+    """Return a connection string that finds the primary among the lab's published ports."""
     assert isinstance(cluster, HasServers)
     ports = [cluster.lab.published.get(node.name) for node in cluster.spec.nodes]
     if None in ports:

@@ -1,4 +1,4 @@
-"""Suite ``checklist``: bootstrap, failover, rejoin, monitoring: what to see before a cluster is trusted."""
+"""Suite ``checklist``: bootstrap, failover, rejoin and monitoring, the basics to verify before you trust a cluster."""
 
 from __future__ import annotations
 
@@ -129,7 +129,10 @@ async def _until_primary(stage: Stage, name: str) -> str:
 
 
 async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str, float]:
-    """Return what a query of Prometheus gives, by a label. Raises UnavailableError without one, ClusterError."""
+    """Run a Prometheus query, and return its values keyed by ``label``.
+
+    Raises UnavailableError if the lab has no Prometheus, and ClusterError if the query fails.
+    """
     spec = stage.cluster.spec
     service = next((service for service in spec.services if service.kind == "prometheus"), None)
     if service is None:

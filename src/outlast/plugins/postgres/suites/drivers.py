@@ -1,4 +1,7 @@
-"""Suite ``drivers``: each driver's program is built, or skipped with what to install; then all meet each fault."""
+"""Suite ``drivers``: builds each driver's program, and then runs all of them under each fault.
+
+A driver whose toolchain is missing is skipped, with instructions for installing it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Suite ``failover``: who leads, what its loss costs, and how the old primary comes back."""
+"""Suite ``failover``: the nodes' roles, the downtime and data loss of a failover, and the old primary's rejoin."""
 
 from __future__ import annotations
 

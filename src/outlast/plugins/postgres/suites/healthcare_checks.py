@@ -1,4 +1,4 @@
-"""What suites ask of a cluster that holds the healthcare data: its health, two kinds of failover, a load, a partition.
+"""Suite tests for a cluster with the healthcare dataset: health, failover, switchover, load and network partition.
 
 They run on any system that has PostgreSQL servers.
 """
@@ -35,15 +35,15 @@ ACTION: Final = "controlled_failover_test"
 LOADED: Final = "outlast_load_test"
 
 EXPECTED_ERRORS: Final = re.compile(
-    "read-only transaction"  # a client that found a standby
+    "read-only transaction"  # A client connected to a standby.
     "|during recovery|recovery is in progress"
     "|canceling statement|terminating connection|terminating walreceiver"
-    "|requested (starting point|WAL segment)"  # a standby that asks for what is not there yet, and asks again
+    "|requested (starting point|WAL segment)"  # A standby requested WAL that does not exist yet, and retries.
     "|replication slot .* (does not exist|is active)"
     "|could not (receive data from WAL stream|connect to the primary server)"
-    "|already exists"  # a slot or role that a manager makes wherever it is not
+    "|already exists"  # A manager tried to create a slot or role that exists.
 )
-"""Errors in a server's log that a failover brings with it."""
+"""The errors in a server's log that are normal during a failover."""
 
 _ERROR: Final = re.compile(r"\b(ERROR|PANIC):")
 _COUNTS: Final = "SELECT " + ", ".join(
@@ -56,7 +56,7 @@ _AUDIT: Final = "SELECT count(*) FROM audit_log WHERE action = 'outlast_failover
 
 
 async def health(stage: Stage) -> Sequence[Finding]:
-    """Test 1: one primary, its replicas in recovery, the same counts in every table on every node."""
+    """Check that there is one primary, the other nodes are in recovery, and all have the same row counts."""
     _needs_clinic(stage)
     nodes = [node.name for node in stage.cluster.spec.nodes]
     recovering = {node: (await ask(stage, node, IS_STANDBY))[0][0] for node in nodes}
@@ -75,7 +75,7 @@ async def health(stage: Stage) -> Sequence[Finding]:
 
 
 async def automatic_failover(stage: Stage) -> Sequence[Finding]:
-    """Test 2: a thousand rows of the log and all patients outlive the primary's host; it rejoins by itself."""
+    """Check that 1,000 audit rows and all patients survive the primary's power loss, and that the node rejoins."""
     _needs_clinic(stage)
     old = await toolkit.primary(stage)
     many = (
@@ -140,7 +140,7 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
 
 
 async def controlled_failover(stage: Stage) -> Sequence[Finding]:
-    """Test 3: a switchover loses nothing; a line of the log persists; connections are had again at once."""
+    """Check that a switchover loses neither patients nor a new audit row, and that writes resume promptly."""
     _needs_clinic(stage)
     cluster = stage.cluster
     if not isinstance(cluster, Switchable):
@@ -184,7 +184,7 @@ async def controlled_failover(stage: Stage) -> Sequence[Finding]:
 
 
 async def load(stage: Stage) -> Sequence[Finding]:
-    """Test 5: a hundred appointments are made, arrive everywhere soon, and are cleaned up everywhere."""
+    """Check that 100 new appointments reach every node promptly, and that their deletion does too."""
     _needs_clinic(stage)
     leads = await toolkit.primary(stage)
     insert = (
@@ -218,7 +218,7 @@ async def load(stage: Stage) -> Sequence[Finding]:
 
 
 async def partition(stage: Stage) -> Sequence[Finding]:
-    """The partition test: the cut-off primary is noticed and replaced, two never take writes at once, all heals."""
+    """Check that a partitioned primary is replaced and rejects writes, and that the cluster then recovers."""
     cluster = stage.cluster
     if not isinstance(cluster, HasLeaderRecord):
         raise UnavailableError(f"{cluster.spec.system} does not record which node should be the primary")
@@ -296,7 +296,7 @@ def _log_sizes(stage: Stage) -> dict[Path, int]:
 
 
 def _errors_since(stage: Stage, marks: Mapping[Path, int]) -> list[str]:
-    """Return the lines of the servers' logs, written since, that tell of an error that no failover explains."""
+    """Return the errors that the servers logged after the offsets in ``marks``, except for ``EXPECTED_ERRORS``."""
     errors = []
     for node, path in _logs(stage):
         if not path.exists():

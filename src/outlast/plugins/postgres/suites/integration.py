@@ -1,4 +1,4 @@
-"""Suite ``integration``: what applications need of the cluster as a whole, with a node failed for real each time."""
+"""Suite ``integration``: end-to-end tests of what applications need from a cluster, each with a real node failure."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""SQL that checks in code share: reads and writes on one node, waits for a new primary, comparisons of replicas.
+"""SQL helpers for suite tests: read and write on one node, wait for a new primary, and compare replicas.
 
-Connections bypass the lab's network, so a check reaches a node even when its neighbours cannot. Drills test what
-clients on that network get.
+The connections bypass the lab's network, so a test can reach a node that its peers cannot. Drills test what
+clients on that network experience.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ Row = tuple[Any, ...]
 
 
 async def ask(stage: Stage, node: str, query: str, *params: object, timeout_s: float = 5.0) -> list[Row]:
-    """Return the rows a node answers to the application's role. Raises ClusterError in the server's words."""
+    """Run a query on a node as the application's role. Raises ClusterError with the server's message."""
     try:
         connection = await _connect(stage, node, timeout_s)
         async with connection:
@@ -47,7 +47,7 @@ async def ask(stage: Stage, node: str, query: str, *params: object, timeout_s: f
 
 
 async def ask_above(stage: Stage, node: str, query: str, *params: object) -> list[Row]:
-    """Return the rows a node answers to the superuser. Raises ClusterError in the server's words."""
+    """Run a query on a node as the superuser. Raises ClusterError with the server's message."""
     cluster = stage.cluster
     assert isinstance(cluster, HasServers)
     try:
@@ -59,10 +59,10 @@ async def ask_above(stage: Stage, node: str, query: str, *params: object) -> lis
 
 
 async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object]]) -> None:
-    """Run statements one by one on a node as an application does: each waits for the standbys as the cluster is set.
+    """Run statements on a node one by one as an application would, each waiting for any synchronous standbys.
 
-    Raises ClusterError in the server's words, also where a time-out ended the wait for a standby: the server warns that
-    the transaction is committed locally only, and reports success.
+    Raises ClusterError with the server's message. That includes a timeout during the wait for a standby, which
+    the server reports as a success with a warning that the transaction is committed only locally.
     """
     unwaited: list[str] = []
     try:
@@ -79,7 +79,7 @@ async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object
 
 
 def hear_local_commits(connection: Connection, told: list[str]) -> None:
-    """Have told filled with what the server says of commits whose wait for a standby was cancelled."""
+    """Append the server's warning to ``told`` whenever a commit's wait for a standby is cancelled."""
 
     def hear(notice: psycopg.errors.Diagnostic) -> None:
         if "committed locally" in (notice.message_detail or ""):
@@ -89,7 +89,7 @@ def hear_local_commits(connection: Connection, told: list[str]) -> None:
 
 
 async def make_table(stage: Stage, table: str, columns: str) -> None:
-    """Make a table anew on the primary."""
+    """Drop and recreate a table on the primary."""
     await write(
         stage,
         await primary(stage),
@@ -99,7 +99,7 @@ async def make_table(stage: Stage, table: str, columns: str) -> None:
 
 
 async def writable_nodes(stage: Stage) -> list[str]:
-    """Return the nodes whose servers say that they are not in recovery."""
+    """Return the nodes that respond and are not in recovery."""
 
     async def writable(node: str) -> bool:
         try:
@@ -114,9 +114,9 @@ async def writable_nodes(stage: Stage) -> list[str]:
 
 
 async def new_primary(stage: Stage, old: str, since_ns: int, timeout_s: float) -> tuple[str, float]:
-    """Wait until another node than old has taken a write; returns it and the seconds since since_ns.
+    """Wait until a node other than ``old`` accepts a write. Return that node and the seconds since ``since_ns``.
 
-    The write is a transaction that waits for its standbys, so the time is that of a client that tries on.
+    The write waits for any synchronous standbys, so this is the downtime that a retrying client would see.
     Raises ClusterError.
     """
     others = [node.name for node in stage.cluster.spec.nodes if node.name != old]
@@ -165,9 +165,10 @@ def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
 async def on_every_node(
     stage: Stage, query: str, expected: Row, timeout_s: float
 ) -> tuple[float, dict[str, Row]]:
-    """Wait until every node answers query with the row expected; returns the seconds and what each says then.
+    """Wait until ``query`` returns the row ``expected`` on every node.
 
-    Not reached in time is no error: what was last seen is returned.
+    Returns:
+        The seconds that this took, and each node's last result. A timeout is not an error.
     """
     began, bound_s = now_ns(), scaled(timeout_s)
     nodes = [node.name for node in stage.cluster.spec.nodes]
@@ -184,19 +185,19 @@ async def on_every_node(
 
     await asyncio.gather(*(ask_node(node) for node in nodes))
     for node in nodes:
-        seen.setdefault(node, ())  # no answer at all
+        seen.setdefault(node, ())  # The node never responded.
     return round(seconds_between(began, now_ns()), 3), seen
 
 
 def same_everywhere(name: str, seen: dict[str, Row], expected: Row, nodes: int, summary: str) -> Finding:
-    """Return the finding that every one of so many nodes shows what is expected."""
+    """Return a finding that passes if all ``nodes`` nodes returned the expected row."""
     wrong = {node: row for node, row in seen.items() if row != expected}
     told = f"{summary} on {len(seen) - len(wrong)} of {nodes} nodes" + (f"; {wrong}" if wrong else "")
     return expect(name, not wrong and len(seen) == nodes, told, len(seen) - len(wrong), nodes)
 
 
 async def replicas_equal(stage: Stage, timeout_s: float = 30.0) -> Finding:
-    """Return the finding that every table has the same content on every node, at the primary's position."""
+    """Return a finding that passes if every table is identical on every node, at the primary's WAL position."""
     cluster = stage.cluster
     assert isinstance(cluster, HasServers)
 

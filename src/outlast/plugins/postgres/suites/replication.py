@@ -1,4 +1,4 @@
-"""Suite ``replication``: slots, streams, settings, and how fast every node shows what the primary has."""
+"""Suite ``replication``: slots, streaming, settings, and how quickly the primary's writes reach every node."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ async def _streaming(stage: Stage) -> Sequence[Finding]:
 async def _same_bytes(stage: Stage) -> Sequence[Finding]:
     await make_table(stage, TABLE, "id int PRIMARY KEY, body text")
     leads = await toolkit.primary(stage)
-    # Never the same twice: a standby that is behind must not pass with the row of an earlier run.
+    # The row is different in every run, so that a lagging standby cannot pass with the row from an earlier run.
     body = "".join(hashlib.sha256(f"{now_ns()}/{n}".encode()).hexdigest() for n in range(80))[:ROW_BYTES]
     expected = hashlib.sha256(body.encode()).hexdigest()
     await queries.write(stage, leads, (f"INSERT INTO {TABLE} VALUES (1, %s)", (body,)))
@@ -174,7 +174,7 @@ async def _catch_up(stage: Stage) -> Sequence[Finding]:
 
 
 async def _least_waited_for(stage: Stage) -> str:
-    """Return a standby that no commit waits for, or one of several that may be waited for."""
+    """Return the standby that commits depend on least, preferably an asynchronous one."""
     nodes = [node for node in (await stage.cluster.view()).nodes if node.sync is not None]
     return min(nodes, key=lambda node: ("async", "potential", "quorum", "sync").index(str(node.sync))).name
 

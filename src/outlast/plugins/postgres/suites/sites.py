@@ -1,4 +1,7 @@
-"""Suite ``sites``: its drills, each with a layout or setting that fails it. See docs/guides/scenarios.md."""
+"""Suite ``sites``: tests for clusters that span several sites. See docs/guides/scenarios.md.
+
+The suite pairs each of its drills with a layout or setting that makes the drill fail.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +28,15 @@ from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import wait_for
 
 DELAYS_MS: Final = (10, 25, 50)
-"""One way: across a region, a continent, an ocean."""
+"""Typical one-way latencies across a region, a continent and an ocean."""
 COMMITS: Final = 31
 READS: Final = 4
-"""In a row, each on a new connection, so that a balancer which takes standbys in turn shows them all."""
+"""The number of consecutive reads, each on a new connection, so that a round-robin proxy uses every standby."""
 _A, _B, _C = "pg-node-1", "pg-node-2", "pg-node-3"
 
 
 async def _commit_s(stage: Stage, synchronous_commit: str) -> float:
-    """Return the median time of a commit on the first primary. Raises ClusterError."""
+    """Return the median commit latency on the initial primary, in seconds. Raises ClusterError."""
     cluster = stage.cluster
     assert isinstance(cluster, HasServers)
     try:
@@ -65,7 +68,7 @@ async def _commit_latency(stage: Stage) -> Sequence[Finding]:
 
 
 async def _read_at(stage: Stage, kind: str) -> str:
-    """Return the node that answers a client in the lab who reads by a route, or what went wrong."""
+    """Return the node that serves a read through a route from inside the lab, or the error message."""
     host, psql = stage.cluster.lab.hosts[_A], postgres_of(stage.cluster.spec).program("psql")
     argv = [psql, "-XAtc", f"SHOW {NODE_SETTING}", route(stage.cluster, kind, Role.STANDBY).dsn]
     client = Program("psql", argv, "log/psql.log", {"PGPASSFILE": str(host.folder / PASSFILE)}, POSTGRES_UID)
