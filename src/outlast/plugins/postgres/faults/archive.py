@@ -1,6 +1,6 @@
-"""The archive and what is done to it: a backup is made, segments vanish on their way into it or out of it.
+"""Faults on the WAL archive: take a backup, silently skip archiving, or delete an archived segment.
 
-An archive that lacks one segment is found out when somebody restores from it, and by nothing before that.
+A missing segment usually goes unnoticed until somebody tries to restore from the archive.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems.base import Cluster
 
 SILENT: Final = "/bin/true"
-"""An archive_command that says yes and keeps nothing."""
+"""An archive_command that reports success without storing anything."""
 
 _NO_ARCHIVE: Final = "the lab has no WAL archive; use --set backup=on"
 _SEGMENT: Final = "SELECT pg_walfile_name(pg_current_wal_insert_lsn() + 1)"
-"""The segment of the next byte: at a segment's end the function itself names the one that has ended."""
+"""SQL for the segment of the next WAL byte. Without the + 1, a segment boundary would give the previous segment."""
 
 
 class MakeBackup(Fault):
-    """What ``outlast backup`` does, amid a drill."""
+    """Takes a backup during a drill, as ``outlast backup`` does."""
 
     name = "backup"
     about = "take a backup with pgBackRest"
@@ -39,11 +39,10 @@ class MakeBackup(Fault):
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs an archive."""
         return None if cluster.spec.backup else _NO_ARCHIVE
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a type that pgBackRest does not have."""
+        """Reject a backup type that pgBackRest does not support."""
         if params["type"] not in get_args(Kind):
             raise ConfigError(
                 f"must be one of {', '.join(get_args(Kind))}, got {params['type']!r}", key="type"
@@ -52,11 +51,10 @@ class MakeBackup(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note which backups there are."""
+        """Record the existing backups."""
         return Injection(self.name, targets, params, {"there": await _labels(cluster)})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Make one."""
         kind: Kind = next(kind_name for kind_name in get_args(Kind) if kind_name == injection.params["type"])
         try:
             await backups.back_up(cluster, kind, lambda _words: None)
@@ -64,17 +62,17 @@ class MakeBackup(Fault):
             raise HostError(error.message) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """There is one more."""
+        """Check that the repository has a new backup."""
         there = injection.details.get("there")
         new = [label for label in await _labels(cluster) if not isinstance(there, list) or label not in there]
         return Effect(bool(new), f"new backups in the repository: {', '.join(map(str, new)) or 'none'}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Nothing is broken."""
+        """Do nothing, because a backup breaks nothing."""
 
 
 class ArchiveSilent(SqlFault):
-    """It bit when the server archives with a command that keeps nothing."""
+    """Sets archive_command to one that discards WAL. It has taken effect when the server reports that command."""
 
     name = "archive_silent"
     probe_s = 1.0
@@ -82,23 +80,20 @@ class ArchiveSilent(SqlFault):
     mechanism = Mechanism.SQL
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs an archive."""
         return super().unavailable_reason(cluster) if cluster.spec.backup else _NO_ARCHIVE
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Nothing to decide."""
+        """This fault needs no preparation."""
         return Injection(self.name, targets, params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Set the command."""
         for target in injection.targets:
             await rows(cluster, target, f"ALTER SYSTEM SET archive_command = '{SILENT}'")
             await rows(cluster, target, "SELECT pg_reload_conf()")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask for it."""
         for target in injection.targets:
             (command,) = await one_row(cluster, target, "SHOW archive_command")
             if command != SILENT:
@@ -106,7 +101,7 @@ class ArchiveSilent(SqlFault):
         return Effect(True, f"archive_command on {', '.join(injection.targets)} is {SILENT}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """A former primary loses the setting when it is rewound or cloned."""
+        """Also detect that a former primary lost the setting because it was rewound or cloned."""
         (target,) = injection.targets
         end = await super().ended(cluster, injection)
         if end is not None and (await one_row(cluster, target, IS_STANDBY))[0]:
@@ -114,14 +109,14 @@ class ArchiveSilent(SqlFault):
         return end
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Take it back; what it has swallowed stays lost."""
+        """Restore archive_command. The segments that were discarded stay lost."""
         for target in injection.targets:
             await rows(cluster, target, "ALTER SYSTEM RESET archive_command")
             await rows(cluster, target, "SELECT pg_reload_conf()")
 
 
 class ArchiveLost(SqlFault):
-    """It bit when the segment is complete, and is not in the repository."""
+    """Deletes an archived segment. It has taken effect when the segment is complete but not in the repository."""
 
     name = "archive_lost"
     about = "delete a WAL segment from the archive"
@@ -130,18 +125,17 @@ class ArchiveLost(SqlFault):
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs an archive."""
         return super().unavailable_reason(cluster) if cluster.spec.backup else _NO_ARCHIVE
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose the segment that is written now: later backups and restores to later moments need it."""
+        """Choose the current WAL segment, which any restore from an existing backup to a later time needs."""
         (segment,) = await one_row(cluster, targets[0], _SEGMENT)
         return Injection(self.name, targets[:1], params, {"segment": segment})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Have it archived, and remove it."""
+        """Wait until the segment is archived, then delete it."""
         try:
             await backups.archive_all(cluster, lambda _words: None)
         except ClusterError as error:
@@ -150,7 +144,6 @@ class ArchiveLost(SqlFault):
             await asyncio.to_thread(path.unlink)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look for it."""
         segment = str(injection.details["segment"])
         (current,) = await one_row(cluster, injection.targets[0], _SEGMENT)
         files = Repository(cluster.lab).files_of(segment)
@@ -162,7 +155,7 @@ class ArchiveLost(SqlFault):
         return Effect(True, f"WAL segment {segment} is missing from the archive")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """What is gone stays gone."""
+        """Do nothing, because the segment cannot be recovered."""
 
 
 async def _labels(cluster: Cluster) -> list[JSON]:

@@ -1,4 +1,4 @@
-"""Clients whose server process ends under them: pg_terminate_backend, as an impatient administrator does it."""
+"""Fault: terminates client backends with pg_terminate_backend, as an administrator might."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster
 from outlast.systems.safety import ConfinesLoad
 
-# Superusers' connections are the manager's and our own.
+# Superuser connections are excluded, because they belong to the cluster manager or to Outlast.
 _CLIENTS: Final = """
 SELECT a.pid FROM pg_stat_activity a JOIN pg_roles r ON r.rolname = a.usename
 WHERE a.backend_type = 'client backend' AND NOT r.rolsuper ORDER BY a.pid
@@ -27,7 +27,7 @@ AND (NOT r.rolsuper OR a.application_name = %s) ORDER BY a.pid
 
 
 class BackendTerminate(SqlFault):
-    """It bit when none of the backends that served clients serves any more."""
+    """Terminates a server's client backends. It has taken effect when none of them is running any more."""
 
     name = "backend_terminate"
     about = "terminate all client backends on a server"
@@ -36,7 +36,7 @@ class BackendTerminate(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Find them."""
+        """Record the pids of the client backends."""
         pids: dict[str, JSON] = {}
         for target in targets:
             if isinstance(cluster, ConfinesLoad):
@@ -47,7 +47,6 @@ class BackendTerminate(SqlFault):
         return Injection(self.name, targets, params, {"pids": pids})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Terminate them."""
         for target in injection.targets:
             pids = pids_of(injection, "pids", target)
             await rows(
@@ -55,7 +54,6 @@ class BackendTerminate(SqlFault):
             )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look for them."""
         count = 0
         for target in injection.targets:
             pids = pids_of(injection, "pids", target)
@@ -71,7 +69,7 @@ class BackendTerminate(SqlFault):
         return Effect(True, f"{plural(count, 'backend')} terminated")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Clients connect again by themselves."""
+        """Do nothing, because clients reconnect by themselves."""
 
 
 FAULTS: Final[tuple[Fault, ...]] = (BackendTerminate(),)

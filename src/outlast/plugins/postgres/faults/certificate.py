@@ -1,6 +1,6 @@
-"""PostgreSQL is given another certificate and reloaded.
+"""Faults that replace a PostgreSQL server's TLS certificate and reload the server.
 
-TLS checks a certificate once, in the handshake: open sessions go on, and the trouble begins when they reconnect.
+TLS checks a certificate only in the handshake, so open sessions continue, and clients fail when they reconnect.
 Source: PostgreSQL manual, "SSL Server File Usage"; OpenSSL's x509_vfy.h for the codes.
 """
 
@@ -33,42 +33,45 @@ HANDSHAKE_TIMEOUT_S: Final = 2.0
 
 
 class CertificateFault(Fault):
-    """verify_codes: with one of which a client that trusts the lab's first authority refuses the server."""
+    """The base class of faults that install a different server certificate.
+
+    Attributes:
+        verify_codes: The OpenSSL verification errors that show that the fault took effect, for a client that
+            trusts only the lab's original CA.
+    """
 
     mechanism = Mechanism.CERTIFICATE
     verify_codes: tuple[int, ...]
     scope = Scope.SERVERS
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a lab with certificates."""
         return None if cluster.spec.tls else "the cluster does not use TLS; use --set tls=on"
 
     @abstractmethod
     def certificate(self, authority: Authority, host: Host) -> bytes:
-        """Return the key and certificate that a server gets."""
+        """Return the key and certificate to install on a host."""
 
     async def issuer(self, lab: Lab, injection: Injection) -> Authority:
-        """Return the authority that signs them."""
+        """Return the CA that signs the new certificates."""
         return Authority.load(lab.folder)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Refuse a target without a server."""
+        """Reject a target that has no PostgreSQL server."""
         for target in targets:
             if not (cluster.lab.hosts[target].folder / "data/PG_VERSION").exists():
                 raise ConfigError(f"{target} has no PostgreSQL server", hint="target a database node")
         return Injection(self.name, targets, params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Replace the certificates."""
         authority = await self.issuer(cluster.lab, injection)
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             await _install(host, self.certificate(authority, host))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Shake hands with each server."""
+        """Check that a TLS handshake with each server fails with one of ``verify_codes``."""
         seen = []
         for target in injection.targets:
             refusal = await _refusal(cluster.lab, cluster.lab.hosts[target])
@@ -78,64 +81,66 @@ class CertificateFault(Fault):
         return Effect(True, "; ".join(seen))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Compare the files. Refused handshakes of Outlast's own would fill the server's log."""
+        """Detect that the original certificate is back, by comparing files. Failed handshakes would fill the log."""
         host = cluster.lab.hosts[injection.targets[0]]
         is_back = await host.get(POSTGRES_PEM) == await host.get(HOST_PEM)
         return End(Ending.LEAKED, f"{host.name} is using its original certificate again") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Give each server its host's certificate back."""
+        """Reinstall each host's original certificate."""
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             await _install(host, await host.get(HOST_PEM))
 
 
 class CertExpired(CertificateFault):
-    """Nobody renewed it."""
+    """Simulates a certificate that was not renewed in time."""
 
     name = "cert_expired"
     about = "replace a server's certificate with an expired one; open sessions are not affected"
     verify_codes = (10,)
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
-        """Return one that ended yesterday."""
+        """Return a certificate that expired yesterday."""
         return authority.issue_for(host, expires=datetime.now(UTC) - timedelta(days=1))
 
 
 class CertWrongName(CertificateFault):
-    """Another machine's was deployed."""
+    """Simulates deploying another machine's certificate."""
 
     name = "cert_wrong_name"
     about = "install a certificate issued for another host name, which only verify-full rejects"
     verify_codes = (64,)
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
-        """Return one for a name that nobody has (RFC 2606)."""
+        """Return a certificate for a reserved name that no host can have (RFC 2606)."""
         return authority.issue("elsewhere.invalid")
 
 
 class CaRotated(CertificateFault):
-    """Harmless in the right order: first everyone trusts the new authority, then servers change to it."""
+    """Rotates the CA. This is harmless if all clients trust the new CA before the servers switch to it."""
 
     name = "ca_rotated"
     about = "install server certificates issued by a new certificate authority (CA)"
     params = (Param("trusted", True, "", "distribute the new CA certificate to all hosts and clients first"),)
     on = "all"
-    verify_codes = (19, 20)  # an unknown issuer, with its certificate in the chain or without
+    verify_codes = (19, 20)  # Unknown issuer, with or without its certificate in the chain.
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
-        """Return a sound one."""
+        """Return a valid certificate."""
         return authority.issue_for(host)
 
     async def issuer(self, lab: Lab, injection: Injection) -> Authority:
-        """Return a new authority, after handing it out if it is to be trusted. It stays trusted when healed."""
+        """Create a new CA, and distribute its certificate if ``trusted`` is set. Healing does not revoke that trust."""
         new = Authority(Authority.load(lab.folder).aliases)
         if injection.params["trusted"]:
             bundle = (lab.folder / TRUSTED).read_bytes() + new.certificate
             write_atomic(lab.folder / TRUSTED, bundle.decode())
             for host in list(lab.hosts.values()):
                 await host.put(TRUSTED, bundle)
-                if host.is_on:  # libpq and Pgpool-II read the file for every connection
+                if (
+                    host.is_on
+                ):  # Only PgBouncer needs a reload. libpq and Pgpool-II read it for each connection.
                     await host.signal(signal.SIGHUP, name=pgbouncer.PROCESS)
         return new
 
@@ -147,7 +152,10 @@ async def _install(host: Host, pem: bytes) -> None:
 
 
 async def _refusal(lab: Lab, host: Host) -> ssl.SSLCertVerificationError | None:
-    """Return why a server's certificate is refused, None when it is not. Raises HostError without an answer."""
+    """Return the verification error for a server's certificate, or None if it is valid.
+
+    Raises HostError if the handshake fails for another reason.
+    """
     context = ssl.create_default_context(cafile=lab.folder / AUTHORITY_PEM)
     timeout_s = scaled(HANDSHAKE_TIMEOUT_S)
     try:

@@ -1,4 +1,4 @@
-"""A server whose every connection slot is taken, by clients that connect and then say nothing."""
+"""Fault: fills all of a server's connection slots with clients that connect and never authenticate."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ _REFUSALS: Final = ("too many clients", "remaining connection slots are reserved
 
 
 class ConnectionsExhausted(_OnServers, AgentFault):
-    """As many connections as the server allows. Those that are open live on; nobody else gets in.
+    """Opens as many connections as the server allows. Existing sessions continue, but new clients are rejected.
 
-    Not the manager either: a slot is taken before the server knows who asks.
+    That includes the cluster manager, because a connection takes a slot before the server has authenticated it.
     """
 
     name = "connections_exhausted"
@@ -31,7 +31,7 @@ class ConnectionsExhausted(_OnServers, AgentFault):
     scope = Scope.SERVERS
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Say where and how many."""
+        """Return the agent's arguments: the addresses, the port and the number of connections."""
         return [
             "hold_connections",
             str(params.get("addresses", "127.0.0.1")),
@@ -40,7 +40,7 @@ class ConnectionsExhausted(_OnServers, AgentFault):
         ]
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Start the agents. A user's own server may have any port, and ask for a password at only one address."""
+        """Start the agents. An external server may use any port, and may ask for a password on only one address."""
         for target in injection.targets:
             params = dict(injection.params)
             if isinstance(cluster, HasSealedHosts):
@@ -51,7 +51,7 @@ class ConnectionsExhausted(_OnServers, AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Ask how many slots there are."""
+        """Read ``max_connections`` from the targets, and name the agent."""
         slots = 0
         for target in targets:
             (most,) = await one_row(cluster, target, "SELECT current_setting('max_connections')::int")
@@ -60,7 +60,7 @@ class ConnectionsExhausted(_OnServers, AgentFault):
         return Injection(self.name, targets, {**params, "slots": slots}, details)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Try to connect."""
+        """Check that each target rejects a new connection."""
         refusals = []
         for target in injection.targets:
             try:

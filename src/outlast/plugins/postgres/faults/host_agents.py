@@ -16,16 +16,16 @@ from outlast.faults.process.host_agents import exit_cleanly, send_signal
 
 
 def guard_replay() -> int:
-    """argv: pid of a standby's startup process, which the fault stops. Lets it continue when the server needs it.
+    """Resume a stopped startup process, whose pid is the only argument, as soon as the server needs it.
 
-    A paused replay does not hold up a promotion or a shutdown, so a stopped one must not either. The postmaster asks
-    for both with a signal, which stays pending while the process is stopped.
+    A real replay pause does not block a promotion or a shutdown, so stopping the process must not either. The
+    postmaster requests both with a signal, which stays pending while the process is stopped.
     """
     pid = int(sys.argv[1])
     needed = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR2))
     signal.signal(signal.SIGTERM, exit_cleanly)
     try:
-        with contextlib.suppress(OSError):  # the process has gone
+        with contextlib.suppress(OSError):  # The process has exited.
             while True:
                 status = Path(f"/proc/{pid}/status").read_text()
                 if int(status.partition("ShdPnd:")[2].split()[0], 16) & needed:
@@ -37,9 +37,11 @@ def guard_replay() -> int:
 
 
 def hold_connections() -> int:
-    """argv: addresses to try in turn, port, how many. Opens connections that never answer the request for a password.
+    """Hold connections open without ever answering the password request.
 
-    Each takes a backend's slot until the server's authentication_timeout; then it is opened again.
+    The arguments are a comma-separated list of addresses to try in turn, the port, and the number of
+    connections. Each connection occupies a slot until the server's authentication_timeout closes it, and is
+    then reopened.
     """
     addresses, port, wanted = itertools.cycle(sys.argv[1].split(",")), int(sys.argv[2]), int(sys.argv[3])
     settings = b"user\0outlast\0database\0postgres\0\0"
@@ -50,7 +52,7 @@ def hold_connections() -> int:
         for connection in gone:
             with contextlib.suppress(OSError):
                 if connection.recv(65536):
-                    continue  # its question
+                    continue  # This is the password request.
             held.remove(connection)
             connection.close()
         address = next(addresses)

@@ -1,4 +1,4 @@
-"""A transaction that nobody ends: it holds back the horizon, so that nothing dead since can be cleaned up."""
+"""Fault: a transaction that stays open. It holds back the xmin horizon, so VACUUM cannot remove newer dead rows."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SELECT pid, backend_xid IS NOT NULL AND backend_xmin IS NOT NULL FROM pg_stat_ac
 
 
 class LongTransaction(SqlFault):
-    """psql on the server's own host, in a transaction with an id and a snapshot."""
+    """Runs psql on the server's host, in a transaction that has a transaction ID and a snapshot."""
 
     name = "long_transaction"
     probe_s = 1.0
@@ -35,13 +35,12 @@ class LongTransaction(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Name it."""
+        """Choose an application_name that identifies the session."""
         return Injection(self.name, targets, params, {"application": f"fault:{rng.getrandbits(32):08x}"})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Open it."""
         for target in injection.targets:
-            if isinstance(cluster, HasSealedHosts):  # only the cluster knows how to log in
+            if isinstance(cluster, HasSealedHosts):  # Only the cluster knows how to log in.
                 session = str(injection.details["application"])
                 await _leave_running(cluster, target, session, self.hold, cluster.spec.database)
                 continue
@@ -66,7 +65,7 @@ class LongTransaction(SqlFault):
             )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look whether it has an id and a snapshot."""
+        """Check that the transaction has a transaction ID and a snapshot."""
         for target in injection.targets:
             holders = await rows(cluster, target, _HOLDER, (str(injection.details["application"]),))
             if not any(holds for _pid, holds in holders):
@@ -74,12 +73,12 @@ class LongTransaction(SqlFault):
         return Effect(True, f"a transaction is open on {', '.join(injection.targets)}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The server may end the transaction: by a timeout, a recovery conflict or a restart."""
+        """Detect that the server ended the transaction, because of a timeout, a recovery conflict or a restart."""
         effect = await self.effective(cluster, injection)
         return End(Ending.RECOVERED, effect.words) if effect.bit is False else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """End it; a server that is down has ended it already."""
+        """Terminate the session. If the server is down, the session has already ended."""
         for target in injection.targets:
             try:
                 await rows(

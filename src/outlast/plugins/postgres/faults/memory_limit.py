@@ -1,7 +1,8 @@
-"""A host that is out of memory: programs get hardly more than they have, and what they ask for is refused.
+"""Fault: limits a host's processes to little more than their current memory, so that allocations fail.
 
-RLIMIT_AS, as a strict overcommit policy does it: allocation fails, the kernel kills nobody. PostgreSQL then ends the
-statement with "out of memory", or the whole server when it cannot fork.
+It uses RLIMIT_AS, which acts like a strict overcommit policy: allocations fail, but the kernel kills no
+process. PostgreSQL then aborts the statement with "out of memory", or the entire server exits if it cannot
+fork.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ REPEAT_BYTES_MAX: Final = 900 * MIB
 
 
 class MemoryLimit(_OnServers, AgentFault):
-    """It bit when a statement that needs more than the headroom fails for want of memory."""
+    """Limits memory. It has taken effect when a query that needs more than the headroom runs out of memory."""
 
     name = "memory_limit"
     about = "limit the memory of a host's processes, so that allocations fail"
@@ -33,11 +34,11 @@ class MemoryLimit(_OnServers, AgentFault):
     scope = Scope.SERVERS
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Say how much they may still take."""
+        """Return the agent's arguments, which include the headroom."""
         return ["limit_memory", str(int(number(params, "headroom_bytes")))]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse what the agent cannot be started with."""
+        """Reject an invalid headroom."""
         self.words(params)
 
     async def prepare(
@@ -47,7 +48,7 @@ class MemoryLimit(_OnServers, AgentFault):
         return Injection(self.name, targets, params, {"agent": f"fault:mem{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Have a new backend ask for more than the headroom."""
+        """Check that a new backend cannot allocate four times the headroom, or at most ``REPEAT_BYTES_MAX``."""
         asked = min(int(number(injection.params, "headroom_bytes")) * 4, REPEAT_BYTES_MAX)
         for target in injection.targets:
             try:

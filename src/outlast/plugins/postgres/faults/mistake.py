@@ -1,7 +1,8 @@
-"""A person's mistake: rows deleted, a table emptied or dropped, and committed. Every standby follows at once.
+"""Fault: an operator error that deletes all rows of a table, truncates it or drops it.
 
-Replication is no help against it, only a backup and an archive are. The injection remembers the instant just before,
-by the server's own clock, to which a restore can go back, and between which two moments of ours that clock was read.
+Replication does not help, because every standby applies the change immediately. Only a backup and the WAL
+archive can recover the rows. The injection records the server's time just before the mistake, as the target for
+a restore. It also records Outlast's own clock before and after reading that time.
 """
 
 from __future__ import annotations
@@ -25,13 +26,13 @@ NAME: Final = "mistake"
 STATEMENTS: Final = {"delete": "DELETE FROM {}", "truncate": "TRUNCATE {}", "drop": "DROP TABLE {}"}
 _TABLE: Final = re.compile(r"[a-z_][a-z0-9_]*")
 
-# Rows of transactions that had ended before a snapshot have an xmin below its own.
+# Counts the rows whose xmin is below a snapshot's xmin, that is, those written before the snapshot.
 _OLD_ROWS: Final = "SELECT count(*) FROM {} WHERE xmin::text::bigint < %s"
 _INSTANT: Final = "SELECT clock_timestamp(), pg_snapshot_xmin(pg_current_snapshot())::text::bigint"
 
 
 class Mistake(SqlFault):
-    """It bit when none of the rows is there that had been before."""
+    """Deletes a table's rows. It has taken effect when none of the earlier rows remains."""
 
     name = NAME
     about = "delete all rows of a table, simulating an operator error"
@@ -43,13 +44,13 @@ class Mistake(SqlFault):
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs something that can bring the rows back."""
+        """Require backups, which are the only way to recover the rows."""
         if not cluster.spec.backup:
             return "this fault requires a backup to restore the deleted rows from; use --set backup=on"
         return super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse an unknown statement, and a table name that would need quoting."""
+        """Reject an unknown statement, or a table name that would need quoting."""
         table, statement = str(params["table"]), str(params["statement"])
         if not _TABLE.fullmatch(table):
             raise ConfigError(f"{table!r} is not a valid table name", key="table")
@@ -59,7 +60,7 @@ class Mistake(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note the instant, and how many rows there are to lose."""
+        """Record the server's time, and the number of rows that will be lost."""
         table = str(params["table"])
         before = now_ns()
         instant, horizon = await one_row(cluster, targets[0], _INSTANT)
@@ -77,13 +78,11 @@ class Mistake(SqlFault):
         return Injection(self.name, targets[:1], params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Do it."""
         statement = STATEMENTS[str(injection.params["statement"])]
         query = statement.format(identifier(str(injection.params["table"])))
         await rows(cluster, injection.targets[0], query, database=cluster.spec.database)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Count the rows that were there."""
         node, table = injection.targets[0], str(injection.params["table"])
         left = await _rows_before(cluster, node, table, int(str(injection.details["horizon"])))
         details = injection.details
@@ -91,11 +90,11 @@ class Mistake(SqlFault):
         return Effect(left == 0, evidence)
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """What is gone stays gone: outlast restore brings it back beside the cluster."""
+        """Do nothing. ``outlast restore`` can recover the rows on a separate server."""
 
 
 async def _rows_before(cluster: Cluster, node: str, table: str, horizon: int) -> int:
-    """Return how many rows a table has of transactions older than horizon; 0 when there is no such table."""
+    """Count a table's rows that were written by transactions older than ``horizon``. A missing table has none."""
     database = cluster.spec.database
     (there,) = await one_row(cluster, node, "SELECT to_regclass(%s) IS NOT NULL", (table,), database=database)
     if not there:

@@ -1,9 +1,9 @@
-"""The kernel's own OOM killer: a statement grows past a limit of memory and its backend gets SIGKILL.
+"""Faults that make the kernel's OOM killer send SIGKILL to a PostgreSQL process.
 
-The server's processes get a control group of their own with a limit (memory.limit_in_bytes, or memory.max), and a
-backend asks for more than that. PostgreSQL takes the SIGKILL of one backend for a crash of all: it ends the others and
-starts again from its WAL. Until it is healed the server that came back has to live with the limit too. Unlike
-memory_limit, nothing is refused: who takes too much is killed. Source: PostgreSQL manual, "Linux Memory Overcommit".
+The server's processes are moved to a cgroup with a memory limit (memory.limit_in_bytes or memory.max), and a
+backend then allocates more than that. PostgreSQL treats a killed backend as a crash: it terminates the other
+backends and runs crash recovery. The limit stays in force after that recovery, until the fault is healed.
+Unlike with ``memory_limit``, allocations do not fail. Source: PostgreSQL manual, "Linux Memory Overcommit".
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _GROW: Final = "SELECT length(repeat('x', %s))"
 
 
 class OomKill(Fault):
-    """It bit when the kernel counts a kill in the group, and a process that ran before is gone."""
+    """Gets a backend killed. It has taken effect when the cgroup reports an OOM kill and a server process is gone."""
 
     name = "oom_kill"
     about = "make the kernel's OOM killer kill a backend, which forces crash recovery"
@@ -51,27 +51,27 @@ class OomKill(Fault):
     scope = Scope.SERVERS
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a control group for memory, and a server that can be asked to grow."""
+        """Require PostgreSQL servers and a memory cgroup."""
         if not isinstance(cluster, HasServers) or not isinstance(cluster, Killable):
             return f"{cluster.spec.system} has no PostgreSQL servers"
         return cluster.lab.lacks(Ability.MEMORY)
 
     def limit_bytes(self, params: Mapping[str, JSON]) -> int:
-        """Return how much more the limited processes may take. Raises ConfigError."""
+        """Return how much additional memory the limited processes may use. Raises ConfigError."""
         return limit_of(params)
 
     async def limited(self, cluster: Cluster, target: str) -> list[int]:
-        """Return the pids that get the limit, and among which the kernel chooses."""
+        """Return the pids to limit. The OOM killer chooses among them and their new children."""
         return await find(cluster, target, "postgres")
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a limit that one statement cannot outgrow."""
+        """Reject a limit that is out of range."""
         self.limit_bytes(params)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note who runs. Raises HostError where no server does."""
+        """Record the server's pids. Raises HostError if a target's server is not running."""
         pids: dict[str, JSON] = {}
         for target in targets:
             pids[target] = list(await self.limited(cluster, target))
@@ -82,22 +82,21 @@ class OomKill(Fault):
         return Injection(self.name, targets, params, {"pids": pids, "mechanisms": means})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Limit the server's processes, then have one grow."""
+        """Limit the server's memory, then run a query that exceeds the limit."""
         limit = self.limit_bytes(injection.params)
         for target in injection.targets:
             group = cluster.lab.hosts[target].memory
             if group is None:
                 raise HostError(f"{target}: {cluster.lab.lacks(Ability.MEMORY)}")
-            for _round in range(2):  # what was forked meanwhile by one that was outside
+            for _round in range(2):  # The second round catches processes that were forked during the first.
                 await group.limit(await self.limited(cluster, target), limit)
             asked = min(limit + limit // 2 + LEAST_BYTES, ASKED_BYTES_MAX)
             try:
                 await rows(cluster, target, _GROW, (asked,), timeout_s=GROW_TIMEOUT_S)
             except HostError:
-                continue  # as it should be: its backend is gone; whether it is, is for effective to say
+                continue  # This is expected if the backend was killed, which effective() verifies.
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask the kernel, and look who is gone."""
         evidence = []
         for target in injection.targets:
             group = cluster.lab.hosts[target].memory
@@ -123,7 +122,7 @@ class OomKill(Fault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """A server that the manager has started again is outside the limit."""
+        """Detect that the server was restarted, which puts its new processes outside the cgroup."""
         (target,) = injection.targets
         now = set(await self.limited(cluster, target))
         if now and now.isdisjoint(pids_of(injection, "pids", target)):
@@ -131,7 +130,7 @@ class OomKill(Fault):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Lift the limits, and start what gave up."""
+        """Remove the limits, and restart any process that has exited."""
         for target in injection.targets:
             group = cluster.lab.hosts[target].memory
             if group is not None:
@@ -140,9 +139,10 @@ class OomKill(Fault):
 
 
 class PostmasterOomKill(OomKill):
-    """Only the postmaster and its new children are limited, to less than a backend needs to start.
+    """Limits only the postmaster and its new children, to less memory than a backend needs to start.
 
-    The kernel kills the largest of them, which is the postmaster: it counts the shared memory that it has touched.
+    The kernel kills the largest of them. That is the postmaster, because the shared memory that it has touched
+    counts towards its size.
     """
 
     name = "postmaster_oom_kill"
@@ -150,16 +150,16 @@ class PostmasterOomKill(OomKill):
     params = ()
 
     def limit_bytes(self, params: Mapping[str, JSON]) -> int:
-        """Return less than a new backend takes."""
+        """Return a limit that is smaller than what a new backend needs."""
         return MIB // 2
 
     async def limited(self, cluster: Cluster, target: str) -> list[int]:
-        """Return the postmaster's pid: no other process of the server is its parent."""
+        """Return only the postmaster's pid."""
         return await find(cluster, target, POSTMASTER)
 
 
 def limit_of(params: Mapping[str, JSON]) -> int:
-    """Return the limit. Raises ConfigError for one that no server lives with, or no statement reaches."""
+    """Return ``limit_bytes``. Raises ConfigError if it is too low for a server or too high for a query to exceed."""
     limit = number(params, "limit_bytes")
     if not LEAST_BYTES <= limit <= MOST_BYTES:
         raise ConfigError(

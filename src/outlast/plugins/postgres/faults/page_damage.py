@@ -1,7 +1,7 @@
-"""A page on disk that is not what was written: one bit flipped, or the second half of a write missing.
+"""Faults that corrupt a page on disk, by flipping one bit or by zeroing its second half.
 
-On the disk only: what the server holds in memory stays as it is, until it reads the page again or writes it over. Data
-checksums find it then. Source: PostgreSQL manual, "Data Checksums".
+Only the file changes. The server's cached copy stays intact until the server rereads the page, when data
+checksums detect the damage, or overwrites it. Source: PostgreSQL manual, "Data Checksums".
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ SELECT 'pg_wal/' || name FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$' ORDER
 
 
 class PageDamage(SqlFault):
-    """Write to the file behind the server's back; it bit when the file holds what was not there before."""
+    """Corrupts a page directly in its file. It has taken effect when the file contains the corrupted page."""
 
     mechanism = Mechanism.FILE
     params = (
@@ -52,14 +52,13 @@ class PageDamage(SqlFault):
         self._torn = torn
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse an unknown file."""
         if params["file"] not in ("data", "table", "wal"):
             raise ConfigError(f"file must be data, table or wal, got {params['file']!r}")
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose a page, read it, and decide what it becomes."""
+        """Choose a page, and compute its corrupted contents."""
         chosen: dict[str, JSON] = {}
         for target in targets:
             is_table = params["file"] == "table"
@@ -80,13 +79,11 @@ class PageDamage(SqlFault):
         return Injection(self.name, targets, params, {"pages": chosen})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Write the damaged pages."""
         for target in injection.targets:
             page = _page(injection, target)
             _write(page, "after")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Read them back."""
         damaged = []
         for target in injection.targets:
             page = _page(injection, target)
@@ -96,7 +93,7 @@ class PageDamage(SqlFault):
         return Effect(True, f"corrupted on disk: {'; '.join(damaged)}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The server may write the page again."""
+        """Detect that the server has overwritten the page."""
         effect = await self.effective(cluster, injection)
         return (
             End(Ending.RECOVERED, f"{injection.targets[0]} has overwritten the page")
@@ -105,7 +102,7 @@ class PageDamage(SqlFault):
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Put back what was there, unless the server has written the page since or the file has gone."""
+        """Restore the original page, unless the server has overwritten it or the file no longer exists."""
         for target in injection.targets:
             page = _page(injection, target)
             if _read(page) == bytes.fromhex(page["after"]):
@@ -113,9 +110,10 @@ class PageDamage(SqlFault):
 
 
 async def _settled_table(cluster: Cluster, target: str) -> str:
-    """Return the file of the application's largest table, once the server has no reason to write its first page again.
+    """Return the file of the application's largest table, after making sure that its first page is clean.
 
-    That page is full, a read has set its hint bits, and a checkpoint has written it. Raises HostError.
+    The server has no reason to write that page again: it is full, a read has set its hint bits, and a
+    checkpoint has flushed it. Raises HostError.
     """
     database = cluster.spec.database
     found = await rows(cluster, target, _TABLE, database=database)
@@ -128,7 +126,7 @@ async def _settled_table(cluster: Cluster, target: str) -> str:
 
 
 def _some_page(path: Path, rng: random.Random, *, first: bool) -> tuple[int, bytes]:
-    """Return the place and bytes of any page, or the first, whose second half holds something."""
+    """Return the offset and contents of a random page, or of the first, that has data in its second half."""
     try:
         with path.open("rb") as file:
             pages = path.stat().st_size // PAGE_BYTES

@@ -1,4 +1,4 @@
-"""A standby promoted by hand, behind the manager's back: two primaries until the manager notices."""
+"""Fault: promotes a standby without telling the cluster manager, so there are two primaries until it notices."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.systems.base import Cluster
 
 
 class PromoteBehindManager(SqlFault):
-    """pg_promote(). It bit when a history file tells of a timeline that was not there, whoever undid it since."""
+    """Calls pg_promote(). It has taken effect when there is a new timeline history file, even if since demoted."""
 
     name = "promote_behind_manager"
     about = "promote a standby directly, bypassing the cluster manager"
@@ -29,7 +29,7 @@ class PromoteBehindManager(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note which timelines each target knows. Raises HostError for one that is a primary."""
+        """Record each target's timeline history files. Raises HostError if a target is a primary."""
         known: dict[str, JSON] = {}
         for target in targets:
             (standby,) = await one_row(cluster, target, IS_STANDBY)
@@ -39,19 +39,18 @@ class PromoteBehindManager(SqlFault):
         return Injection(self.name, targets, params, {"timelines": known})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Promote, and do not wait."""
+        """Request the promotion without waiting for it."""
         for target in injection.targets:
             await rows(cluster, target, "SELECT pg_promote(false)")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look for a new timeline."""
         evidence = []
         for target in injection.targets:
             known = of_target(injection, "timelines", target)
             known_names = known if isinstance(known, list) else []
             try:
                 new = [name for name in await _timelines(cluster, target) if name not in known_names]
-            except SqlError as error:  # its manager may be restarting it already
+            except SqlError as error:  # Its manager may already be restarting it.
                 return Effect(False, error.message)
             if not new:
                 return Effect(False, f"{target} was not promoted")
@@ -59,13 +58,13 @@ class PromoteBehindManager(SqlFault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The manager has made the node a standby again."""
+        """Detect that the manager has made the node a standby again."""
         (target,) = injection.targets
         (standby,) = await one_row(cluster, target, IS_STANDBY)
         return End(Ending.RECOVERED, f"{target} is a standby again") if standby else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """It is the manager's to bring the node back into line; see to it that it runs."""
+        """Make sure that the node is running. Demoting it is the manager's job."""
         await bring_back(cluster, injection.targets)
 
 

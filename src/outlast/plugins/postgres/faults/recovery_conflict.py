@@ -18,7 +18,7 @@ from outlast.systems.wait import wait_for
 
 LOCK_TIMEOUT_S: Final = 5.0
 _TABLE: Final = "information_schema.sql_parts"
-"""Every database has it and no application uses it, so there is nothing to create or to clean up."""
+"""The table to lock. Every database has it and no application uses it, so it needs no setup or cleanup."""
 _EXCLUSIVE: Final = f"BEGIN; SET LOCAL synchronous_commit = local; LOCK TABLE {_TABLE}; COMMIT"
 _ASLEEP: Final = "SELECT pid FROM pg_stat_activity WHERE application_name = %s AND wait_event = 'PgSleep'"
 _BLOCKING: Final = """
@@ -26,11 +26,11 @@ SELECT pid FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE application_nam
     SELECT relation FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE backend_type = 'startup' AND NOT granted
 )
 """
-"""pg_blocking_pids does not see the startup process."""
+"""SQL that finds the session if it blocks replay. pg_blocking_pids does not see the startup process."""
 
 
 class RecoveryConflict(LongTransaction):
-    """It bit when the standby's startup process waits for our transaction."""
+    """Blocks WAL replay. It has taken effect when the standby's startup process waits for the transaction's lock."""
 
     name = "recovery_conflict"
     about = "block WAL replay on a standby with a conflicting transaction"
@@ -53,7 +53,6 @@ class RecoveryConflict(LongTransaction):
         await rows(cluster, primary, _EXCLUSIVE, database=cluster.spec.database)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask who blocks replay."""
         if spared := await _without_row(cluster, injection, _BLOCKING):
             return Effect(False, f"WAL replay on {spared} is not blocked by the conflicting transaction")
         return Effect(
@@ -62,7 +61,7 @@ class RecoveryConflict(LongTransaction):
 
 
 async def _without_row(cluster: Cluster, injection: Injection, query: str) -> str:
-    """Name the targets on which a query about our session returns nothing."""
+    """List the targets on which a query about the fault's session returns no rows, separated by commas."""
     session = (injection.details["application"],)
     return ", ".join(
         [target for target in injection.targets if not await rows(cluster, target, query, session)]

@@ -1,9 +1,10 @@
-"""A standby that receives WAL and does not replay it: what it shows grows old.
+"""Fault: a standby keeps receiving WAL but does not replay it, so its data becomes stale.
 
-Patroni resumes a paused replay in its next loop, and a few milliseconds are enough for the standby to catch up. So the
-fault pauses replay and then stops the startup process, which holds no lock while it is paused. A session keeps asking
-for the pause, so that the server goes on reporting it. An agent lets the process continue for a promotion or a
-shutdown, which end a real pause too. Both outlive the tool.
+Patroni resumes a paused replay in its next loop, and the standby then catches up within milliseconds. The fault
+therefore pauses replay and then sends SIGSTOP to the startup process, which holds no locks while it is paused.
+A session repeatedly requests the pause, so that the server keeps reporting it. An agent resumes the process for
+a promotion or a shutdown, which also end a real pause. The session and the agent both outlive the Outlast
+process.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ PAUSE_TIMEOUT_S: Final = 10.0
 _REPLAY: Final = """
 SELECT pg_last_wal_replay_lsn()::text, (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup')
 """
-"""The position, and the startup process: NULL on a primary."""
+"""SQL for the replay position and the startup process's pid, which is NULL on a primary."""
 _STATE: Final = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() ELSE 'primary' END"
 _HOLD: Final = (
     f"DO $$ BEGIN LOOP PERFORM pg_wal_replay_pause(); PERFORM pg_sleep({AGAIN_S}); END LOOP; END $$"
@@ -40,7 +41,7 @@ _END: Final = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE appl
 
 
 class ReplayPause(SqlFault):
-    """It holds for as long as the standby's replay position stays where it was."""
+    """Pauses WAL replay. The fault is in effect for as long as the standby's replay position does not advance."""
 
     name = "replay_pause"
     about = "pause WAL replay on a standby while it keeps receiving WAL"
@@ -51,7 +52,7 @@ class ReplayPause(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Only a standby replays. Find its startup process, and name the session and the agent."""
+        """Check that each target is replaying WAL, find its startup process, and name the session and the agent."""
         startup: dict[str, JSON] = {}
         for target in targets:
             (state,) = await one_row(cluster, target, _STATE)
@@ -76,7 +77,7 @@ class ReplayPause(SqlFault):
             )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The startup process is stopped. Note the replay position, which must not move from now on."""
+        """Check that the startup process is stopped, and record the replay position, which must not advance."""
         positions: dict[str, JSON] = {}
         for target in injection.targets:
             positions[target], pid = await _replay(cluster, target)
@@ -99,7 +100,7 @@ class ReplayPause(SqlFault):
         return End(Ending.LEAKED, f"{target} replayed WAL from {before} to {position}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Let the process continue, end the session and resume replay, unless the server is down or promoted."""
+        """Send SIGCONT, end the session and resume replay, unless the server is down or has been promoted."""
         session = str(injection.details["session"])
         for target in injection.targets:
             host = cluster.lab.hosts[target]
@@ -116,14 +117,14 @@ class ReplayPause(SqlFault):
                 (state,) = await one_row(cluster, target, _STATE)
             except HostError:
                 if await _is_running(host, pids_of(injection, "startup", target)):
-                    raise  # it does not answer, and is still paused
-                continue  # it is down, and comes up replaying
+                    raise  # The server is unresponsive and still paused.
+                continue  # The server is down, and will replay when it starts.
             if state.startswith("pause"):
                 await rows(cluster, target, "SELECT pg_wal_replay_resume()")
 
 
 async def _replay(cluster: Cluster, node: str) -> tuple[str, int | None]:
-    """Return the replay position, and the startup process as the host knows it."""
+    """Return the replay position, and the startup process's pid on the host."""
     position, pid = await one_row(cluster, node, _REPLAY)
     return position, next(iter(await _host_pids(cluster, node, [pid])), None)
 
@@ -137,7 +138,7 @@ async def _stop_if_paused(cluster: Cluster, node: str, pids: list[int]) -> str:
         (state,) = await one_row(cluster, node, _STATE)
         if state == "paused":
             return ""
-        await host.signal(signal.SIGCONT, pids=pids)  # it was resumed just then, and may hold a lock
+        await host.signal(signal.SIGCONT, pids=pids)  # Replay just resumed, so the process may hold a lock.
     return str(state)
 
 

@@ -1,4 +1,4 @@
-"""A replication slot is dropped under the standby that uses it: WAL it still needs may go."""
+"""Fault: drops a replication slot that a standby is using, so WAL that the standby still needs may be removed."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ _SLOT: Final = "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s"
 _SLOTS: Final = """
 SELECT slot_name, active_pid FROM pg_replication_slots WHERE slot_type = 'physical' AND active ORDER BY slot_name
 """
-# A slot in use cannot be dropped: its sender is ended first, and comes back within half a second.
+# An active slot cannot be dropped, so its WAL sender is terminated first. The standby reconnects within 0.5 s.
 _DROP: Final = """
 SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = %s AND active
 """
 
 
 class SlotDrop(SqlFault):
-    """One slot in use on each target. It bit when it is gone, or made again and used by another sender."""
+    """Drops one active slot on each target. It has taken effect when the original WAL sender no longer uses it."""
 
     name = "slot_drop"
     about = "drop a standby's replication slot on the primary"
@@ -41,7 +41,6 @@ class SlotDrop(SqlFault):
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a standby, whose slot it drops."""
         alone = (
             "a single-node cluster has no replication slots; use --set nodes=3"
             if len(cluster.spec.nodes) < 2
@@ -50,7 +49,7 @@ class SlotDrop(SqlFault):
         return super().unavailable_reason(cluster) or alone
 
     def scope_in(self, cluster: Cluster) -> Scope:
-        """With cascading replication, standbys have slots too."""
+        """Include standbys if replication cascades, because they then have slots too."""
         spec = cluster.spec
         cascades = spec.standby_cluster or any("replicatefrom" in node.tags for node in spec.nodes)
         return Scope.NODES if cascades else self.scope
@@ -58,7 +57,7 @@ class SlotDrop(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose one of the slots in use. Raises HostError where there is none."""
+        """Choose one of the active slots. Raises HostError if a target has none."""
         chosen: dict[str, JSON] = {}
         for target in targets:
             slots = await rows(cluster, target, _SLOTS)
@@ -69,7 +68,7 @@ class SlotDrop(SqlFault):
         return Injection(self.name, targets, params, {"slots": chosen})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """End the sender and drop the slot before another takes it. Raises ClusterError when none of it works."""
+        """Terminate the WAL sender, and drop the slot before the standby reconnects. Raises ClusterError."""
         for target in injection.targets:
             slot, _sender = _slot(injection, target)
 
@@ -84,7 +83,6 @@ class SlotDrop(SqlFault):
             await wait_for(still, DROP_TIMEOUT_S, f"slot {slot} on {target} to be dropped")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look who uses it."""
         evidence = []
         for target in injection.targets:
             slot, sender = _slot(injection, target)
@@ -97,14 +95,14 @@ class SlotDrop(SqlFault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The manager has created the slot again."""
+        """Detect that the manager has recreated the slot."""
         (target,) = injection.targets
         slot, _sender = _slot(injection, target)
         is_back = await rows(cluster, target, _SLOT, (slot,))
         return End(Ending.RECOVERED, f"slot {slot} on {target} was recreated") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Make the slot again where nobody has and the server is still a primary."""
+        """Recreate the slot if it is still missing, the server is still a primary, and the operator may do so."""
         folder = cluster.lab.folder
         if not operator_log.allows(folder, "create_slot"):
             return

@@ -1,4 +1,4 @@
-"""What faults inside PostgreSQL share: a superuser's connection past all routes, and errors of our own."""
+"""Helpers for faults inside PostgreSQL: superuser queries that bypass all routes, and their error type."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ FROM pg_settings WHERE name IN ('statement_timeout', 'client_connection_check_in
 
 
 class SqlError(TargetError):
-    """A server refused a statement, or did not answer. sqlstate: its code, None without an answer."""
+    """A server rejected a statement or did not respond. ``sqlstate`` is None if the server sent no error code."""
 
     def __init__(self, node: str, error: Exception) -> None:
         super().__init__(f"{node}: {str(error).strip() or type(error).__name__}")
@@ -33,12 +33,12 @@ class SqlError(TargetError):
 
 class _OnServers(Fault):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs PostgreSQL servers, because SQL injects or verifies it."""
+        """Require PostgreSQL servers, because the fault is injected or verified with SQL."""
         return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 
 
 class SqlFault(_OnServers):
-    """A fault that is asked of a server, in SQL."""
+    """The base class of faults that are injected with SQL."""
 
     mechanism = Mechanism.SQL
     needs_servers = True
@@ -78,7 +78,7 @@ async def one_row(
 
 
 async def _host_pids(cluster: Cluster, node: str, pids: list[int]) -> list[int]:
-    """Return the pids under which a node's host knows processes that its server has reported."""
+    """Translate the pids that a node's server reports to pids on the node's host."""
     return await cluster.host_pids(node, pids) if isinstance(cluster, HasSealedHosts) else pids
 
 
@@ -91,7 +91,8 @@ async def _leave_running(
         connection = await cluster.connect(node, database=database)
         try:
             await connection.execute(_DETACH, (session,))
-            # Sent and not waited for: a server looks for its client only when it has something to say to it.
+            # Do not wait for the result. The server notices that its client is gone only when it next sends to
+            # it.
             connection.pgconn.send_query(query.encode())
             if connection.pgconn.flush():
                 raise HostError(f"cannot send a statement to {node}")
@@ -102,4 +103,4 @@ async def _leave_running(
 
 
 one = one_row
-"""The name that ``outlast.faults.sql`` released."""
+"""An alias for the released name in ``outlast.faults.sql``."""

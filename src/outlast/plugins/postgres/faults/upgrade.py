@@ -1,4 +1,4 @@
-"""An operator upgrades the cluster, timed and judged like a fault. See docs/guides/scenarios.md."""
+"""Cluster upgrades, which a drill schedules and checks like faults. See docs/guides/scenarios.md."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_until_ready
 
 UNFINISHED: Final = "upgrading"
-"""In the lab's folder while nodes may be stopped for an upgrade."""
+"""The name of a marker file that exists in the lab's directory while an upgrade may have nodes stopped."""
 CLONE_TIMEOUT_S: Final = 900.0
 
 
 class Upgrade(Fault):
-    """Leads from the builds that ``bin`` names, if any, to the installed programs."""
+    """The base class of upgrades, which go from the current binaries (see ``bin``) to the installed ones."""
 
     mechanism = Mechanism.UPGRADE
     lasts = False
@@ -36,18 +36,18 @@ class Upgrade(Fault):
 
     @abstractmethod
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Return why a cluster has nothing to upgrade to, None when it has. Raises UnavailableError."""
+        """Return why a cluster cannot be upgraded in this way, or None. Raises UnavailableError."""
 
     @abstractmethod
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
-        """Return the cluster as it is to be afterwards. Raises ConfigError."""
+        """Return the cluster's spec as it will be after the upgrade. Raises ConfigError."""
 
     @abstractmethod
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
-        """Upgrade; nodes may be left stopped. Raises ClusterError."""
+        """Perform the upgrade, which may leave nodes stopped. Raises ClusterError."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a cluster that can be upgraded, and other programs."""
+        """Require an upgradable cluster, and a version to upgrade to."""
         if not isinstance(cluster, Upgradable):
             return (
                 f"cannot upgrade this {cluster.spec.system} cluster: upgrades require Patroni without a standby "
@@ -61,7 +61,7 @@ class Upgrade(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note what the primary runs, and since when."""
+        """Record the primary's current versions and its start time."""
         wanted = postgres_of(self.outcome(cluster.spec, params)).version
         view = await cluster.view()
         if view.primary is None or not view.ready:
@@ -70,13 +70,13 @@ class Upgrade(Fault):
         return Injection(self.name, (view.primary,), params, {"from": programs, "since": since, "to": wanted})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Upgrade, and return once a primary takes writes."""
+        """Perform the upgrade, and wait until a primary accepts writes."""
         (cluster.lab.folder / UNFINISHED).touch()
         await self.carry_out(cluster, injection.targets[0], injection.params)
         await self.heal(cluster, injection)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The node that was primary has started anew, and says that it has the expected version."""
+        """Check that the former primary has restarted and reports the expected version."""
         node, noted = injection.targets[0], injection.details
         programs, since = await _running(cluster, node)
         bit = since != noted["since"] and noted["to"] in programs.split()
@@ -85,14 +85,14 @@ class Upgrade(Fault):
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Start what an upgrade has stopped. One that is complete stays."""
+        """Start the nodes that an unfinished upgrade left stopped. A completed upgrade is not undone."""
         if (cluster.lab.folder / UNFINISHED).exists():
             await _upgradable(cluster).resume_upgrade(injection.targets[0])
             (cluster.lab.folder / UNFINISHED).unlink()
 
 
 class MinorUpgrade(Upgrade):
-    """The old and the new version run side by side meanwhile."""
+    """A rolling upgrade, during which the old and the new version run side by side."""
 
     name = "minor_upgrade"
     about = (
@@ -100,7 +100,7 @@ class MinorUpgrade(Upgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Needs a build to start from, and its major version installed."""
+        """Require an old build in ``bin``, and an installation of the same major version."""
         after = self.outcome(spec, {})
         postgres_of(after)
         return (
@@ -110,17 +110,17 @@ class MinorUpgrade(Upgrade):
         )
 
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
-        """Keep the major version."""
+        """Switch to the installed binaries of the same major version."""
         return _installed(spec, postgres_of(spec).major, "postgres", "patroni")
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
-        """Restart node by node."""
+        """Restart the nodes one at a time with the new binaries."""
         _commit(cluster, self.outcome(cluster.spec, params))
         await _upgradable(cluster).restart_in_turn(primary)
 
 
 class MajorUpgrade(Upgrade):
-    """pg_upgrade copies the data, so there is a way back until the new version takes writes."""
+    """An upgrade with pg_upgrade. It copies the data, so it can be rolled back until the new version accepts writes."""
 
     name = "major_upgrade"
     about = "upgrade to the newest PostgreSQL with pg_upgrade, then rebuild the standbys"
@@ -129,7 +129,7 @@ class MajorUpgrade(Upgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Needs a newer version."""
+        """Require a newer installed version, and no WAL archive."""
         if spec.backup:
             return "the WAL archive would reject WAL from the new version; use --set backup=off"
         major = postgres_of(spec).major
@@ -141,17 +141,20 @@ class MajorUpgrade(Upgrade):
         )
 
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
-        """Take the newest version, unless it is rolled back."""
+        """Switch to the newest installed version, unless ``roll_back`` is set."""
         return spec if flag(params, "roll_back") else _installed(spec, None, "postgres")
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
-        """Convert the primary's data, and only then decide."""
+        """Run pg_upgrade on the primary's data, and only then record which version to start."""
         await _upgradable(cluster).convert(primary, postgres_of(_installed(cluster.spec, None, "postgres")))
         _commit(cluster, self.outcome(cluster.spec, params))
 
 
 class LogicalUpgrade(MajorUpgrade):
-    """The old primary follows the new one during a trial, so the way back loses nothing either."""
+    """An upgrade by logical replication.
+
+    During a trial period, the old primary replicates from the new one, so a rollback loses no data either.
+    """
 
     name = "logical_upgrade"
     about = "upgrade to the newest PostgreSQL with logical replication, then rebuild the other nodes"
@@ -166,7 +169,7 @@ class LogicalUpgrade(MajorUpgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Needs logical decoding, and a standby to rebuild."""
+        """Also require logical decoding, and a spare standby to rebuild."""
         if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             return "logical decoding is required; use --set postgresql.parameters.wal_level=logical"
         if len(spec.nodes) < (3 if spec.sync == "strict" else 2):
@@ -174,7 +177,7 @@ class LogicalUpgrade(MajorUpgrade):
         return super().refusal(spec)
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
-        """Switch, try the new version, and perhaps switch back."""
+        """Switch to the new version, run it for the trial period, and switch back if ``roll_back`` is set."""
         able, old, new = _upgradable(cluster), cluster.spec, _installed(cluster.spec, None, "postgres")
         subscriber = await able.make_subscriber(primary, postgres_of(new))
         await able.switch_to_subscriber(primary, subscriber, postgres_of(new), lambda: _commit(cluster, new))
@@ -185,12 +188,12 @@ class LogicalUpgrade(MajorUpgrade):
             )
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Upgrade, and return once all nodes run the same version."""
+        """Perform the upgrade, and wait until all nodes are healthy on the same version."""
         await super().act(cluster, injection)
         await wait_until_ready(cluster, CLONE_TIMEOUT_S)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a negative trial."""
+        """Reject a negative ``trial_s``."""
         super().check_params(params)
         number(params, "trial_s")
 

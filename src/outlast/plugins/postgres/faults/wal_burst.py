@@ -1,4 +1,7 @@
-"""A burst of WAL and a checkpoint, as after a bulk load: old segments that nothing retains are removed."""
+"""Fault: a burst of WAL followed by a checkpoint, as after a bulk load.
+
+Old segments that nothing retains are removed.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,8 @@ COUNT_MAX: Final = 64
 SEGMENT_BYTES: Final = 16 * 1024 * 1024
 PAUSE_S: Final = 0.5
 TIMEOUT_S: Final = 20.0
-# A switch does nothing in an empty segment. The message needs no commit, so it waits for no standby.
+# pg_switch_wal does nothing in an empty segment, so a message is written first. The message is not
+# transactional, so it does not wait for a standby.
 _SWITCH: Final = (
     "SELECT pg_logical_emit_message(false, 'outlast', 'x'), pg_switch_wal() FROM generate_series(1, %s)"
 )
@@ -32,7 +36,7 @@ SELECT div(redo_lsn - '0/0', bytes_per_wal_segment)::bigint FROM pg_control_chec
 
 
 class WalBurst(SqlFault):
-    """It bit when the last checkpoint has moved on by that many segments, or when pg_wal ran out of room first."""
+    """Generates WAL. It has taken effect when the last checkpoint has advanced far enough, or pg_wal is full."""
 
     name = "wal_burst"
     about = "generate WAL and run a checkpoint on the primary, so that old segments are removed"
@@ -44,7 +48,7 @@ class WalBurst(SqlFault):
     scope = Scope.PRIMARY
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse counts that are not whole or too large."""
+        """Reject counts that are not integers from 1 to ``COUNT_MAX``."""
         for name in ("segments", "rounds"):
             if number(params, name, least=1) not in range(COUNT_MAX + 1):
                 raise ConfigError(f"{name} must be an integer from 1 to {COUNT_MAX}, got {params[name]}")
@@ -52,7 +56,7 @@ class WalBurst(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note the segment of each target's last checkpoint."""
+        """Record the segment of each target's last checkpoint."""
         before: dict[str, JSON] = {}
         for target in targets:
             (before[target],) = await one_row(cluster, target, _REDO_SEGMENT)
@@ -72,7 +76,6 @@ class WalBurst(SqlFault):
                     raise
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask where the last checkpoint is now."""
         evidence = []
         for target in injection.targets:
             if _is_full(cluster, target):
@@ -86,7 +89,7 @@ class WalBurst(SqlFault):
         return Effect(True, "; ".join(evidence))
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """What was removed stays removed."""
+        """Do nothing, because removed segments cannot be restored."""
 
 
 def _is_full(cluster: Cluster, target: str) -> bool:

@@ -1,4 +1,4 @@
-"""A pg_wal without room for another segment."""
+"""Fault: fills the disk that holds pg_wal, so that there is no space for another segment."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, one_
 from outlast.systems.base import Cluster
 
 SEGMENTS_MAX: Final = 64
-"""More than a server keeps ready to be used again (min_wal_size is 5)."""
+"""An upper bound on the number of recycled segments that a server keeps. The default min_wal_size is 5 segments."""
 
 _CHECKPOINTER: Final = """
 SELECT pg_is_in_recovery(), pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'
@@ -25,10 +25,10 @@ _NEXT_SEGMENT: Final = "SELECT pg_logical_emit_message(false, 'outlast', 'x'), p
 
 
 class WalFull(DiskFull, SqlFault):
-    """The room is taken, and then WAL is written until the server cannot make its next segment.
+    """Fills the disk, and then writes WAL until the server cannot create its next segment.
 
-    PostgreSQL then stops with a PANIC. Its log may be on the same disk and unable to say so: the fault bit when the
-    checkpointer that ran before has gone.
+    PostgreSQL then stops with a PANIC. Its log may be on the same full disk, so the evidence that the fault
+    took effect is that the original checkpointer process is gone.
     """
 
     name = "wal_full"
@@ -38,16 +38,15 @@ class WalFull(DiskFull, SqlFault):
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs disks, and a server that can be asked to write."""
         return DiskFull.unavailable_reason(self, cluster) or SqlFault.unavailable_reason(self, cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """It has none."""
+        """Do nothing, because this fault has no parameters."""
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note the checkpointers. Raises HostError for a standby: it writes no WAL of its own."""
+        """Record the checkpointers' pids. Raises HostError for a standby, which generates no WAL."""
         await super().prepare(cluster, targets, params, rng)
         checkpointers: dict[str, JSON] = {}
         for target in targets:
@@ -59,17 +58,17 @@ class WalFull(DiskFull, SqlFault):
         return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Take the room, then use up the segments that are there already."""
+        """Fill the disk, then use up the segments that already exist."""
         await super().act(cluster, injection)
         for target in injection.targets:
             for _segment in range(SEGMENTS_MAX):
                 try:
                     await rows(cluster, target, _NEXT_SEGMENT)
                 except HostError:
-                    break  # it has panicked, or Patroni has demoted it: what came of it is for effective to say
+                    break  # The server has panicked or Patroni has demoted it. effective() checks the result.
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """No room, and the server of before is gone."""
+        """Check that the disk is full and that the original checkpointer has exited."""
         full = await super().effective(cluster, injection)
         if not full.bit:
             return full

@@ -1,7 +1,8 @@
-"""A standby whose WAL receiver hangs: its connection to the primary stands, and nothing is confirmed any more.
+"""Faults that suspend a standby's WAL receiver. Its connection stays open, but it confirms no more WAL.
 
-And what that makes possible: a commit whose wait for the synchronous standby is cancelled. PostgreSQL then warns that
-the transaction is committed locally only, and reports success (manual, "Planning for High Availability").
+This also makes it possible to cancel a commit that is waiting for a synchronous standby. PostgreSQL then
+reports success, with a warning that the transaction is committed only locally (PostgreSQL manual, "Planning for
+High Availability").
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ CANCELLED: Final = b"canceling wait for synchronous replication due to user requ
 
 
 class WalReceiverBlock(SqlFault):
-    """SIGSTOP to the WAL receivers of the targets."""
+    """Sends SIGSTOP to the targets' WAL receivers."""
 
     name = "walreceiver_block"
     about = "suspend a standby's WAL receiver, leaving its connection open"
@@ -43,7 +44,7 @@ class WalReceiverBlock(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Find the receivers. Raises HostError for a target that has none."""
+        """Record the pids of the WAL receivers. Raises HostError if a target has none."""
         receivers: dict[str, JSON] = {}
         for target in targets:
             pids = [pid for (pid,) in await rows(cluster, target, _RECEIVER)]
@@ -53,11 +54,10 @@ class WalReceiverBlock(SqlFault):
         return Injection(self.name, targets, params, {"receivers": receivers})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Stop them."""
         await _signal(cluster, injection, signal.SIGSTOP)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look at their states."""
+        """Check that every WAL receiver is in the stopped state."""
         for target in _blocked(injection):
             states = {process.pid: process.state for process in await cluster.lab.hosts[target].processes()}
             for pid in pids_of(injection, "receivers", target):
@@ -69,19 +69,19 @@ class WalReceiverBlock(SqlFault):
         return Effect(True, f"WAL receiver suspended on {', '.join(_blocked(injection))}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The receiver runs again, or its server has ended it."""
+        """Detect that the WAL receiver has resumed or exited."""
         (target,) = injection.targets
         return await pause_ended(
             cluster.lab.hosts[target], pids_of(injection, "receivers", target), "WAL receiver"
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Let them go on; one that has ended since was started again by its server."""
+        """Send SIGCONT. If a WAL receiver has exited in the meantime, its server has started a new one."""
         await _signal(cluster, injection, signal.SIGCONT)
 
 
 class StatementCancelInSyncWait(WalReceiverBlock):
-    """Block the receivers of all standbys, and cancel the commits on the target that wait for them."""
+    """Suspends the WAL receivers of all standbys, and cancels the target's commits that are waiting for them."""
 
     name = "statement_cancel_in_sync_wait"
     about = "cancel commits that are waiting for a synchronous standby, so that they succeed without being replicated"
@@ -90,11 +90,11 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         Param("wait_s", 5.0, "s", "how long to wait for commits to block on the standby"),
     )
     on = "primary"
-    lasts = False  # what was reported stays reported
+    lasts = False  # A success that was reported to a client cannot be undone.
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs synchronous replication, and logs in which the server says what it did."""
+        """Require synchronous replication, and access to the server log to verify the cancellations."""
         if cluster.spec.sync == "off":
             return "commits do not wait for a standby when sync is off"
         return (
@@ -104,14 +104,14 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a negative wait, and fewer than one commit."""
+        """Reject a negative ``wait_s``, or fewer than one commit."""
         number(params, "wait_s")
         number(params, "commits", least=1)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Find the standbys' receivers and where the targets' logs end."""
+        """Record the standbys' WAL receivers, and the current sizes of the targets' logs."""
         view = await cluster.view()
         standbys = [
             node.name
@@ -126,7 +126,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         return Injection(self.name, targets, params, {**blocked.details, "log_ends": ends})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Block, wait for commits that wait, cancel each of them."""
+        """Suspend the WAL receivers, and cancel waiting commits until at least ``commits`` have been cancelled."""
         await super().act(cluster, injection)
         wanted = number(injection.params, "commits", least=1)
         for target in injection.targets:
@@ -146,7 +146,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
             )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Count the server's own warnings since."""
+        """Count the cancellation warnings that the server has logged since ``prepare``."""
         count = 0
         for target in injection.targets:
             ends = of_target(injection, "log_ends", target)
@@ -162,7 +162,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         return Effect(True, f"{plural(count, 'commit')} returned success without confirmation from a standby")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The standbys' receivers stay paused until the fault is healed."""
+        """Report an end only if none of the standbys' WAL receivers is suspended any more."""
         ends = [
             await WalReceiverBlock.ended(self, cluster, replace(injection, targets=(standby,)))
             for standby in _blocked(injection)
@@ -170,9 +170,9 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         return next(iter(ends), None) if all(ends) else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """End the receivers; their servers start others.
+        """Terminate the WAL receivers, so that their servers start new ones.
 
-        What the primary had sent and they had not read goes with their connections, as when a wire is cut.
+        WAL that the primary sent but they did not read is lost with their connections, as in a network failure.
         """
         await _signal(cluster, injection, signal.SIGTERM)
         await _signal(cluster, injection, signal.SIGCONT)
@@ -180,9 +180,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
 
 async def _signal(cluster: Cluster, injection: Injection, number: signal.Signals) -> None:
     for target in _blocked(injection):
-        host = cluster.lab.hosts.get(
-            target
-        )  # not necessarily a target: a standby may have been removed since
+        host = cluster.lab.hosts.get(target)  # A standby is not a target, so it may have been removed.
         if host is not None and host.is_on:
             await host.signal(number, pids=pids_of(injection, "receivers", target))
 
