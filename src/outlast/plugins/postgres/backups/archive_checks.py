@@ -1,4 +1,4 @@
-"""What is wrong with the archive of WAL: it does not take what it is given, or has not what it said it has."""
+"""Diagnoses problems with the WAL archive: archiving that fails, and archived segments that are missing."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ SELECT last_archived_wal, last_failed_wal,
 FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off'
 """
 _SEGMENT: Final = re.compile("[0-9A-F]{24}")
-"""Not the history of a timeline, a part of a segment or the note of a backup, which are archived too."""
+"""Matches a WAL segment, but not the timeline history, partial and backup history files that are also archived."""
 
 
 async def archive(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """A primary that cannot archive; an archive without what its server believes to be there; no backup yet."""
+    """Report a primary that cannot archive, a last archived segment that is missing, or the lack of any backup."""
     if view.primary is None or not isinstance(cluster, HasServers):
         return []
     try:
         async with await cluster.connect(view.primary, timeout_s=LOOK_TIMEOUT_S) as connection:
             row = await (await connection.execute(_ARCHIVER)).fetchone()
     except (psycopg.Error, OSError, TimeoutError):
-        return []  # another examination says so
+        return []  # Another check reports this.
     if row is None:
         return []
     archived, failed, failing = row

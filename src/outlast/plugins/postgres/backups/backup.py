@@ -1,9 +1,9 @@
-"""pgBackRest for the servers of a lab: an archive of WAL, backups, and what is restored from both.
+"""Runs pgBackRest for a lab's servers: WAL archiving, backups and restores.
 
-One repository a lab, below the lab's own folder and so on none of its nodes' disks. Every server pushes its WAL there,
-whoever manages it, because the specification's parameters say so: no system has code of its own for it. What is
-restored becomes a server apart, on a host of its own, which archives nothing. Source: pgBackRest's configuration and
-command references.
+Each lab has one repository. It is in the lab's directory, so it is not on any node's disk. Archiving is
+configured through the spec's PostgreSQL parameters, so it works under every cluster manager without code for
+each one. A restore creates a separate server on its own host, which does not archive.
+Source: pgBackRest's configuration and command references.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ PROGRAM: Final = "pgbackrest"
 STANZA: Final = "main"
 FOLDER: Final = "backups"
 ARCHIVE_TIMEOUT: Final = "60s"
-"""An idle cluster's last writes are in the archive after this long."""
+"""The longest time before an idle cluster archives its last writes."""
 
 STANZA_TIMEOUT_S: Final = 60.0
 PREPARE_TIMEOUT_S: Final = 60.0
@@ -50,7 +50,7 @@ _FIRST_WITH: Final[Mapping[int, tuple[int, int]]] = {
     17: (2, 54),
     18: (2, 57),
 }
-"""The pgBackRest that first reads a PostgreSQL's control file. Source: its release notes."""
+"""The first pgBackRest release that supports each PostgreSQL major version. Source: pgBackRest's release notes."""
 
 _SEGMENT_END: Final = re.compile(r"ERROR: \[\d+\]: (?P<words>.*)", re.DOTALL)
 
@@ -59,8 +59,15 @@ Kind = Literal["full", "diff", "incr"]
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """A backup in the repository. kind: full, diff or incr. started, stopped: wall time. size_bytes: of the database,
-    stored_bytes: what this one takes in the repository. wal_start, wal_stop: the segments it cannot do without."""
+    """A backup in the repository.
+
+    Attributes:
+        kind: ``full``, ``diff`` or ``incr``.
+        size_bytes: The size of the database.
+        stored_bytes: The space that this backup uses in the repository.
+        wal_start: The first WAL segment that the backup needs.
+        wal_stop: The last WAL segment that the backup needs.
+    """
 
     label: str
     kind: str
@@ -74,8 +81,13 @@ class Backup:
 
 @dataclass(frozen=True, slots=True)
 class RecoveryTarget:
-    """What to restore to. kind: ``latest``, the archive's end; ``time``, value as ISO 8601 with its zone: whatever was
-    committed by then; ``name``, a restore point's."""
+    """The point to restore to.
+
+    Attributes:
+        kind: ``latest`` for the end of the archive, ``time`` for everything committed by a given time, or
+            ``name`` for a named restore point.
+        value: The time in ISO 8601 format with a time zone, or the name of the restore point.
+    """
 
     kind: Literal["latest", "time", "name"]
     value: str = ""
@@ -85,15 +97,19 @@ class RecoveryTarget:
 
     @property
     def at(self) -> datetime | None:
-        """The moment, of a time."""
+        """The target time, or None if the target is not a time."""
         return datetime.fromisoformat(self.value) if self.kind == "time" else None
 
 
 def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
-    """Return a cluster whose servers archive to the repository of the lab in folder, a person's own parameters last.
+    """Return the spec with the parameters that archive WAL to the repository of the lab in ``folder``.
 
-    Without a version it gets the newest that pgBackRest here can read. Raises UnavailableError where backups cannot be
-    made, ConfigError for settings that prevent them. Nothing is changed without backup=on.
+    The user's own parameters take precedence. If the spec has no version, it gets the newest installed one that
+    pgBackRest supports. Without ``backup=on``, the spec is returned unchanged.
+
+    Raises:
+        UnavailableError: Backups are not possible for this system or on this machine.
+        ConfigError: The settings prevent backups.
     """
     if not spec.backup:
         return spec
@@ -119,9 +135,10 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
 
 
 def archive_command(folder: Path, image: str | None = None) -> str:
-    """Return the archive_command of every server of a lab: a host's name says where its data are.
+    """Return the archive_command that all of a lab's servers share. It finds the data directory by host name.
 
-    Patroni runs it too, from elsewhere than the data directory: so nothing in it depends on where it runs.
+    The command does not depend on the working directory, because Patroni also runs it from outside the data
+    directory.
     """
     argv = (program(PROGRAM, image), f"--config={config(folder)}", f"--stanza={STANZA}")
     data = f'{shlex.quote(f"--pg1-path={folder}/hosts/")}"$(uname -n)"/data'
@@ -129,12 +146,12 @@ def archive_command(folder: Path, image: str | None = None) -> str:
 
 
 def config(folder: Path) -> Path:
-    """Return where pgBackRest's configuration of a lab is."""
+    """Return the path of a lab's pgbackrest.conf."""
     return folder / FOLDER / "pgbackrest.conf"
 
 
 def write_config(spec: ClusterSpec, folder: Path) -> None:
-    """Write pgBackRest's configuration of a lab, and make the place for its repository."""
+    """Write a lab's pgbackrest.conf, and create the directory for its repository."""
     path = config(folder)
     repository = path.parent / "repository"
     repository.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -148,11 +165,11 @@ class Repository:
         self._lab = lab
 
     async def prepare(self, server: PostgresServer) -> None:
-        """Make the stanza, from a primary that runs; safe to call again. Raises ClusterError."""
+        """Create the stanza from a running primary. It is safe to repeat this call. Raises ClusterError."""
         await self._on(server, "cannot create the backup repository", "stanza-create", *_socket(server))
 
     async def back_up(self, server: PostgresServer, kind: Kind) -> Backup:
-        """Back a primary up and return the backup, which is whole: its WAL is in the archive. Raises ClusterError."""
+        """Back up a primary, and return the backup once its WAL is in the archive. Raises ClusterError."""
         await self._on(
             server,
             f"the backup of {server.host.name} failed",
@@ -164,9 +181,9 @@ class Repository:
         return (await self.backups())[-1]
 
     async def restore(self, server: PostgresServer, backup: Backup, target: RecoveryTarget) -> None:
-        """Put a backup in place of a stopped server's data, to be recovered to target at its start.
+        """Restore a backup into a stopped server's data directory. It recovers to ``target`` when it starts.
 
-        Raises ClusterError. Nothing of what the server then writes is archived.
+        The restored server does not archive its WAL. Raises ClusterError.
         """
         options = [f"--set={backup.label}", "--archive-mode=off", "--target-timeline=latest"]
         if (at := target.at) is not None:
@@ -178,7 +195,8 @@ class Repository:
         server.data.mkdir(mode=0o700, exist_ok=True)
         failed = f"the restore of {backup.label} to {server.host.name} failed"
         await self._on(server, failed, "restore", *options, timeout_s=COMMAND_TIMEOUT_S)
-        # The backup's own settings are another server's; these outrank whatever ALTER SYSTEM had left in them.
+        # The backup contains another server's settings. These lines override anything that ALTER SYSTEM set
+        # there.
         settings = {"archive_mode": "off", "synchronous_standby_names": "", "primary_conninfo": ""}
         with (server.data / "postgresql.auto.conf").open("a") as file:
             file.writelines(f"{key} = {quote(value)}\n" for key, value in settings.items())
@@ -195,7 +213,7 @@ class Repository:
         return ranges[-1] if ranges else None
 
     def files_of(self, segment: str) -> list[Path]:
-        """Return the files of the archive that hold a WAL segment: one, or none."""
+        """Return the archive's files for a WAL segment. There is one if the segment is archived."""
         archive = config(self._lab.folder).parent / "repository" / "archive" / STANZA
         return list(archive.glob(f"*/*/{segment}-*"))
 
@@ -223,7 +241,7 @@ class Repository:
 
 
 async def prepare_archive(cluster: Cluster) -> None:
-    """Make the repository of a lab whose primary runs; nothing without backup=on. Raises ClusterError."""
+    """Create the repository of a lab whose primary is running, if ``backup=on``. Raises ClusterError."""
     if not cluster.spec.backup:
         return
     repository = Repository(cluster.lab)
@@ -231,7 +249,7 @@ async def prepare_archive(cluster: Cluster) -> None:
     async def unmet() -> str:
         try:
             await repository.prepare(await primary_server(cluster))
-        except ClusterError as error:  # its manager may just be taking the server over
+        except ClusterError as error:  # The manager may be in the middle of taking over the server.
             return error.message
         return ""
 
@@ -240,7 +258,7 @@ async def prepare_archive(cluster: Cluster) -> None:
 
 
 async def primary_server(cluster: Cluster) -> PostgresServer:
-    """Return the server that takes writes. Raises ClusterError while there is none."""
+    """Return the primary's server. Raises ClusterError if there is no primary."""
     assert isinstance(cluster, HasPrimary)
     name = await cluster.primary()
     if name is None:
@@ -251,7 +269,7 @@ async def primary_server(cluster: Cluster) -> PostgresServer:
 
 
 def node_command(lab: Lab, host: Host) -> str:
-    """Return pgBackRest with its options for a node, as a manager's shell takes it; the verb is to follow."""
+    """Return the pgBackRest shell command for a node, for use by a manager. The caller appends the subcommand."""
     return shlex.join([*_words(lab), f"--pg1-path={host.folder / 'data'}"])
 
 
@@ -261,7 +279,7 @@ def _words(lab: Lab) -> list[str]:
 
 
 def _socket(server: PostgresServer) -> list[str]:
-    """Return where a running server listens, as its lock file says: managers put it in different places."""
+    """Return the option for a server's socket directory. Managers differ, so it is read from postmaster.pid."""
     try:
         place = (server.data / "postmaster.pid").read_text().splitlines()[4]
     except (OSError, IndexError) as error:
@@ -277,7 +295,7 @@ def _check(done: Completed, failed: str) -> None:
 
 
 def _backup(entry: dict[str, Any]) -> Backup:
-    """Return a backup from what ``pgbackrest info`` says of it."""
+    """Parse a backup from the output of ``pgbackrest info``."""
     return Backup(
         entry["label"],
         entry["type"],

@@ -1,4 +1,4 @@
-"""The options in a lab's pgbackrest.conf, and whether pgBackRest would make backups with them."""
+"""Generates the options in a lab's pgbackrest.conf, and checks that pgBackRest can take backups with them."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ _COMPLAINT: Final = re.compile(r"ERROR: \[\d+\]: (.*)|WARN: (configuration file 
 
 
 def global_options(spec: ClusterSpec, repository: Path) -> dict[str, str]:
-    """Return the options of the section ``global``, the stated ones last."""
+    """Return the options of the ``global`` section; user settings override defaults."""
     return {
         "repo1-path": str(repository),
-        "repo1-bundle": "y",  # many small files of one database cost one file, not one each
-        "repo1-retention-full": "100",  # a lab is short, so every backup stays
+        "repo1-bundle": "y",  # Store many small files in one bundle.
+        "repo1-retention-full": "100",  # A lab is short-lived, so keep every backup.
         "compress-type": "lz4",
         "start-fast": "y",
         "archive-timeout": "10",
@@ -47,7 +47,7 @@ def global_section(spec: ClusterSpec, repository: Path) -> str:
 
 
 def refused_backup(spec: ClusterSpec) -> str | None:
-    """Return why pgBackRest would make no backup of a cluster with backup=on, None if it would."""
+    """Return why pgBackRest could not back up a cluster with ``backup=on``, or None."""
     if not spec.backup:
         return None
     stated = pgbackrest_options(PGBACKREST_SECTION.of(spec))
@@ -67,7 +67,10 @@ def refused_backup(spec: ClusterSpec) -> str | None:
 
 @cache
 def _complaint(section: str) -> str | None:
-    """Ask for each command's help: pgBackRest then checks that command's options, and touches nothing."""
+    """Return pgBackRest's error for a configuration, or None.
+
+    Requesting a command's help makes pgBackRest validate that command's options without side effects.
+    """
     with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
         file.write(section)
         file.flush()

@@ -1,8 +1,8 @@
-"""Backups of a lab's cluster, on any system with PostgreSQL, and servers restored from them.
+"""Takes backups of a lab's cluster and restores servers from them, for any system with PostgreSQL.
 
-A restore never touches the cluster: it makes one server more, on a host of its own, that can be looked at beside it.
-Before it restores, the primary, when there is one, is asked to finish its WAL segment, and the archive is given time
-to take it in: so that what is missing then is missing for good.
+A restore never changes the cluster's data. It creates an additional server on its own host, which you can
+inspect alongside the cluster. First, the primary (if there is one) switches to a new WAL segment, and the
+restore waits for the old one to be archived. Any WAL that is missing after that is permanently lost.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ _SWITCH: Final = """
 SELECT lsn::text, pg_walfile_name(lsn) FROM (SELECT pg_switch_wal() AS lsn) AS switched
 """
 _COMMIT: Final = "SELECT pg_logical_emit_message(true, 'outlast', 'archived up to here')"
-"""A commit after every moment that has passed: recovery to a time ends well only where it meets a later one."""
+"""SQL that writes a commit record. Recovery to a target time succeeds only if it finds a commit after that time."""
 
 _LATE: Final = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = %s"
 _ARCHIVER: Final = """
@@ -57,8 +57,14 @@ SELECT coalesce(last_archived_wal, 'none'), coalesce(last_failed_wal, '') FROM p
 
 @dataclass(frozen=True, slots=True)
 class Restoration:
-    """A server that was restored. port: in the lab; published_port: on 127.0.0.1. lsn: where the recovery ended and its
-    own timeline begins, bytes. took_s: from nothing until it took writes."""
+    """A server that was restored from a backup.
+
+    Attributes:
+        port: Its port inside the lab.
+        published_port: Its port on 127.0.0.1.
+        lsn: The WAL position in bytes at which recovery ended and its new timeline begins.
+        took_s: The time from the start of the restore until the server accepted writes.
+    """
 
     name: str
     address: str
@@ -81,7 +87,7 @@ async def back_up(cluster: Cluster, kind: Kind, progress: Progress) -> Backup:
 
 
 async def backups(cluster: Cluster) -> tuple[tuple[Backup, ...], tuple[str, str] | None]:
-    """Return the backups, oldest first, and the archive's first and last segment. Raises as back_up does."""
+    """Return the backups, oldest first, and the first and last archived segments. Raises like ``back_up``."""
     _check(cluster)
     repository = Repository(cluster.lab)
     return await repository.backups(), await repository.archived()
@@ -95,11 +101,16 @@ async def restore(
     name: str | None = None,
     port: int | None = None,
 ) -> Restoration:
-    """Restore a server of its own to target and return it once it takes writes.
+    """Restore a new server to ``target``, and return it once it accepts writes. On failure, its host is removed.
 
-    name: of its host, the next free one by default; port: published on 127.0.0.1. On a failure nothing of it stays.
-    Raises ConfigError for a name in use and a target before the first backup or in the future, UnavailableError
-    without backup=on, ClusterError when what was backed up cannot be restored.
+    Args:
+        name: The name of the new host. The default is the next free ``restored-N``.
+        port: The port to publish on 127.0.0.1.
+
+    Raises:
+        ConfigError: The name is in use, or the target is before the first backup or in the future.
+        UnavailableError: The cluster does not have ``backup=on``.
+        ClusterError: The backup cannot be restored.
     """
     _check(cluster)
     repository = Repository(cluster.lab)
@@ -110,7 +121,7 @@ async def restore(
             try:
                 return await _restore(cluster, backup, target, end, progress, name=name, port=port)
             except ClusterError as error:
-                # A restore point says not when it was made: it may be older than the newest backup.
+                # A restore point's time is unknown. It may predate this backup, so try an older one.
                 if last == len(chosen) or _TOO_SHORT not in error.message:
                     raise
     raise AssertionError("no backup was selected for the restore")
@@ -120,7 +131,7 @@ async def restore(
 async def restored(
     cluster: Cluster, target: RecoveryTarget, progress: Progress
 ) -> AsyncIterator[Restoration]:
-    """Restore as restore does, for the length of a with block."""
+    """Restore a server as ``restore`` does, and remove it at the end of the ``with`` block."""
     restoration = await restore(cluster, target, progress)
     try:
         yield restoration
@@ -129,10 +140,13 @@ async def restored(
 
 
 async def archive_all(cluster: Cluster, progress: Progress) -> int | None:
-    """Have the primary finish its segment and archive it; returns the LSN up to which it was asked to, bytes.
+    """Make the primary switch to a new WAL segment, and wait until the old one is archived.
 
-    None while no node accepts writes: what the archive holds is all there is then. Raises ClusterError when the
-    archive does not take it in time.
+    Returns:
+        The LSN of the switch in bytes, or None if there is no primary and so nothing more can be archived.
+
+    Raises:
+        ClusterError: The segment is not archived in time.
     """
     assert isinstance(cluster, HasServers) and isinstance(cluster, HasPrimary)
     primary = await cluster.primary()
@@ -188,7 +202,7 @@ async def _restore(
             for key, value in own_parameters(cluster.spec, node).items()
             if not key.startswith("archive_")
         }
-        # Not a hot standby: then it may have smaller limits than the server that wrote the WAL.
+        # With hot_standby off, the server may have lower limits than the one that wrote the WAL.
         await server.configure({**parameters, "hot_standby": "off"}, hba_lines(cluster.spec))
         published = await lab.publish(host.name, host.address, POSTGRES_PORT, port)
         progress(f"recovering {host.name} to {target}")
@@ -219,7 +233,7 @@ async def _restore(
 
 
 async def _recover(cluster: Cluster, server: PostgresServer, target: RecoveryTarget) -> tuple[int, int]:
-    """Start a restored server and wait until it takes writes; returns its timeline and where that begins."""
+    """Start a restored server and wait until it accepts writes. Return its timeline and that timeline's first LSN."""
     assert isinstance(cluster, HasServers)
     name, beginning = server.host.name, (0, 0)
 
@@ -278,13 +292,15 @@ async def _new_host(cluster: Cluster, name: str | None) -> Host:
     except ValidationError as error:
         raise ConfigError(error.errors()[0]["msg"].removeprefix("Value error, "), key=wanted[:80]) from error
     host = await lab.add_host(wanted, address)
-    await host.put(RESTORED_MARK, b"{}")  # from now on remove-node knows it, whatever becomes of this process
+    await host.put(
+        RESTORED_MARK, b"{}"
+    )  # This lets remove-node recognize the host even if this process dies.
     await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
     return host
 
 
 def _choose(there: tuple[Backup, ...], target: RecoveryTarget) -> list[Backup]:
-    """Return the backups to try, in turn. Raises ConfigError when there is none that leads to the target."""
+    """Return the backups to try, in order. Raises ConfigError if none can reach the target."""
     if not there:
         raise ConfigError("there is no backup yet", hint="run `outlast backup` to take one")
     if target.at is None:

@@ -43,7 +43,7 @@ OPTIONS: Final[Mapping[str, str]] = {
     "resume": "y",
     "start-fast": "n",
 }
-"""What a cluster may set, with pgBackRest's defaults; "" where an option is unset by default."""
+"""The options that a cluster may set, with pgBackRest's defaults. "" means that an option is unset by default."""
 
 _RESERVED: Final[Mapping[str, str]] = {
     r"repo\d*-cipher.*": "the passphrase would be stored with every run",
@@ -59,7 +59,7 @@ _WORDS: Final = {"True": "y", "on": "y", "yes": "y", "False": "n", "off": "n", "
 
 
 def pgbackrest_options(section: Mapping[str, Parameter]) -> dict[str, str]:
-    """Return a section's options as pgbackrest.conf takes them."""
+    """Convert a section's values to pgbackrest.conf syntax, in which booleans are ``y`` and ``n``."""
     return {name: _WORDS.get(str(value), str(value)) for name, value in section.items()}
 
 

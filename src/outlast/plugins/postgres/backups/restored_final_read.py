@@ -1,6 +1,7 @@
-"""The restore that ends a drill on backups: a server apart, read like the cluster itself, then removed.
+"""The restore at the end of a backup drill: restores a separate server, reads the workloads' values, and removes it.
 
-Where the drill had somebody make a mistake it is restored to the instant just before, else to the archive's end.
+If the drill injected the ``mistake`` fault, the target is the time just before it. Otherwise, the target is the
+end of the archive.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ CHECK = "restorable"
 
 
 def check_restorable(drill: DrillSpec, cluster: Cluster) -> None:
-    """Raise UnavailableError or ConfigError when a drill is to restore and could not, or it would prove nothing."""
+    """Raise UnavailableError or ConfigError if a drill's restore check could not run or would prove nothing."""
     if not drill.checks.get(CHECK, False):
         return
     if not cluster.spec.backup:
@@ -44,7 +45,10 @@ def check_restorable(drill: DrillSpec, cluster: Cluster) -> None:
 async def restored_final_read(
     cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], say: Callable[[str], None]
 ) -> RestoredRead | None:
-    """Restore, read and remove; None where the drill asks for no restore. Never raises what the database does."""
+    """Restore a server, read its values and remove it. Return None if the drill has no restore check.
+
+    Errors from the restore or the database are returned in the result's ``trouble`` instead of being raised.
+    """
     if not drill.checks.get(CHECK, False):
         return None
     mistakes = (fault.details for fault in faults if fault.fault == MISTAKE)
@@ -67,7 +71,7 @@ async def restored_final_read(
 
 
 def _queries(drill: DrillSpec) -> dict[str, str]:
-    """Return the final reads of those workloads whose rows are unique numbers."""
+    """Return the final read queries of the workloads whose rows are unique numbers."""
     return {
         workload.name: workload.values_sql
         for workload in (WORKLOADS[name] for name in drill.workload)
