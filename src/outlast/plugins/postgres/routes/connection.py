@@ -11,8 +11,11 @@ from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 from outlast.systems.base import Role, RouteView
 
 ROLES: Final[Mapping[Role, str]] = {Role.PRIMARY: "read-write", Role.STANDBY: "prefer-standby"}
-"""The roles that a route leads to, and what libpq calls the wish for it. It also asks through a balancer: one that
-has not noticed yet that its server was demoted would lead to a node that refuses writes."""
+"""The libpq ``target_session_attrs`` for each role that a route can lead to.
+
+It is also set behind a proxy, because a proxy that has not yet noticed a demotion would connect the client to a
+node that rejects writes.
+"""
 
 
 def view(
@@ -23,6 +26,6 @@ def view(
     published: PublishedPort | None = None,
     database: str | None = None,
 ) -> RouteView:
-    """Return the route to a role over any of hosts. database: where it differs from the cluster's."""
+    """Return the route to a role through any of ``hosts``. ``database`` overrides the cluster's database name."""
     dsn = multi_host_dsn(hosts, database or spec.database, spec.user, ROLES[role])
     return RouteView(f"{kind}-{role}", kind, dsn, published.port if published else None)

@@ -1,7 +1,7 @@
-"""HAProxy on a host of its own: one port that leads to the primary, one to the standbys.
+"""Runs HAProxy on its own host, with one port for the primary and one for the standbys.
 
-It asks each node over HTTP whether it is what the port is for, twice a second, and ends the sessions of a node that is
-not any more: a client whose connection to a dead or demoted node stays open would wait for it.
+By default, HAProxy checks each node's role over HTTP twice a second. When a node fails the check, HAProxy
+closes its sessions, because a client whose connection to a dead or demoted node stays open would keep waiting.
 Source: HAProxy configuration manual, "option httpchk" and "server and default-server options".
 """
 
@@ -57,7 +57,7 @@ _UNKNOWN: Final = ("", "INI")
 
 
 class HaproxyRoute:
-    """Through every HAProxy of the spec, in turn when there are several."""
+    """The route through HAProxy. If the cluster has several, clients try them in order."""
 
     kind = "haproxy"
     services: tuple[str, ...] = ("haproxy",)
@@ -89,7 +89,7 @@ class HaproxyRoute:
 
 
 class HaproxyService(Service):
-    """The program. For a system whose nodes have no health check, a second one asks them for it."""
+    """The HAProxy service. If the system has no HTTP health checks, ``health`` runs alongside to provide them."""
 
     kind = "haproxy"
     role = Role.BALANCER
@@ -102,17 +102,17 @@ class HaproxyService(Service):
     config_files = on_demand(".export:haproxy_files")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what the installed HAProxy refuses of its settings, or None."""
+        """Return why the installed HAProxy rejects the cluster's settings, or None."""
         return refusal(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Needs the program, and PostgreSQL servers to lead to."""
+        """Require HAProxy to be installed, and the system to have PostgreSQL servers."""
         if not spec.traits.has_servers:
             return f"{spec.system} has no PostgreSQL servers to route connections to"
         return missing("haproxy", image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start what does not run, and wait until HAProxy has checked every node once."""
+        """Start the processes that are not running, and wait until HAProxy has checked every node once."""
         host = cluster.lab.hosts[service.name]
         running = {process.name for process in await host.processes() if process.state != "Z"}
         if not isinstance(cluster, HasHealthChecks):
@@ -122,8 +122,11 @@ class HaproxyService(Service):
         await self._serving(cluster, service)
 
     async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start a new HAProxy that takes the ports over; the old one ends with its last session, or after 3 s, because
-        it checks no node any more."""
+        """Reload the configuration by starting a new HAProxy process that takes over the ports.
+
+        The old process exits when its last session ends. It no longer checks the nodes, so it is given at most
+        3 s.
+        """
         host = cluster.lab.hosts[service.name]
         old = [
             str(process.pid)
@@ -154,12 +157,12 @@ class HaproxyService(Service):
             raise ClusterError(error.message + (f"\n{log_end}" if log_end else "")) from error
 
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return whether a query through it is answered, by the primary or, while there is none, by a standby."""
+        """Return whether a query through HAProxy succeeds, on the primary or else on a standby."""
         database = cluster.spec.database
         return await answers_query(cluster, [(service.name, database), (f"{service.name}/read", database)])
 
     async def _start_health(self, cluster: Cluster, host: Host, *, is_running: bool) -> None:
-        """Write down which nodes are asked; the program reads that again whenever it has changed."""
+        """Write the health service's configuration, which it rereads on every change, and start it if needed."""
         await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
         spec = cluster.spec
         config = HealthConfig(
@@ -188,7 +191,7 @@ def haproxy_config(cluster: Cluster, service: ServiceSpec) -> str:
 
 
 def refusal(spec: ClusterSpec) -> str | None:
-    """Return what HAProxy says against a cluster's settings of it, None when it takes them, or is not there."""
+    """Return why HAProxy rejects a cluster's settings, or None if it accepts them or is not installed."""
     services = services_of(spec, "haproxy")
     if not services or spec.image or missing("haproxy"):
         return None
@@ -199,10 +202,10 @@ def refusal(spec: ClusterSpec) -> str | None:
 
 @functools.lru_cache(maxsize=32)
 def _objection(haproxy: str, text: str) -> str | None:
-    """Return why a HAProxy refuses a configuration. Every drill on a cluster asks about the same one."""
+    """Return why HAProxy rejects a configuration. It is cached because all drills on a cluster check the same one."""
     done = subprocess.run(
         [haproxy, "-c", "-f", "/dev/stdin"],
-        input=f"{text}\nresolvers default\n",  # or it connects to this machine's name servers
+        input=f"{text}\nresolvers default\n",  # Otherwise it connects to this machine's name servers.
         capture_output=True,
         text=True,
         timeout=scaled(ANSWER_TIMEOUT_S),
@@ -217,8 +220,12 @@ def _objection(haproxy: str, text: str) -> str | None:
 def config_text(
     spec: ClusterSpec, service: ServiceSpec, checks: Mapping[Role, HealthCheck | None], *, metrics: bool
 ) -> str:
-    """Return haproxy.cfg. checks: what the nodes' manager is asked, by role; None where our own program is asked.
-    metrics: whether this HAProxy has its Prometheus exporter."""
+    """Return haproxy.cfg.
+
+    Args:
+        checks: The manager's health check for each role, or None to use Outlast's health service.
+        metrics: Whether this HAProxy includes the Prometheus exporter.
+    """
     own = HAPROXY_SECTION.of(spec)
     paths = {Role.PRIMARY: own.write_check, Role.STANDBY: own.read_check}
     verified = f" check-ssl verify required ca-file {certificates.TRUSTED}" if spec.tls else ""
@@ -233,10 +240,10 @@ def config_text(
             f"    option httpchk OPTIONS {paths[role] or check.path if check else f'/{role}'}",
             "    http-check expect status 200",
         ]
-        if role is Role.STANDBY:  # reads are better served by the primary than not at all
+        if role is Role.STANDBY:  # Reads fall back to the primary if no standby is available.
             lines.append("    use_backend fallback if { nbsrv(read) eq 0 }")
         preferred = preferred_nodes(spec) if role is Role.STANDBY else ()
-        if preferred:  # or only the first standby of the other zones would get their reads
+        if preferred:  # Otherwise only the first standby in the other zones would get the reads.
             lines.append("    option allbackups")
         for node in spec.nodes:
             backup = " backup" if preferred and node not in preferred else ""
@@ -245,7 +252,7 @@ def config_text(
             )
             lines.append(f"    server {node.name} {node.address}:{POSTGRES_PORT} check {asked}{backup}")
         listeners[role] = "\n".join(lines)
-    # More connections than the machine lets a program open would end HAProxy at its start.
+    # Without this, HAProxy refuses to start if maxconn needs more file descriptors than the machine allows.
     relaxed = "\n    no strict-limits" if own.maxconn > HaproxySpec().maxconn else ""
     followers = "\n".join(
         f"    server {node.name} {node.address}:{POSTGRES_PORT} track write/{node.name}"
@@ -287,20 +294,23 @@ def _server_defaults(own: HaproxySpec) -> str:
 
 @functools.cache
 def has_metrics(image: str | None = None) -> bool:
-    """Return whether this HAProxy was built with its Prometheus exporter; without, it refuses a rule that names it."""
+    """Return whether HAProxy was built with the Prometheus exporter. If not, it rejects a rule that uses it."""
     if missing("haproxy", image=image):
         return False
     return "prometheus-exporter" in self_description(program("haproxy", image), "-vv", image)
 
 
 def _health_port(spec: ClusterSpec, node: NodeSpec) -> int:
-    """Return where a node is asked about: by its address, which stays when others come and go."""
+    """Return a node's health check port.
+
+    It derives from the address, so adding or removing nodes does not change it.
+    """
     offset = int(IPv4Address(node.address)) - int(IPv4Network(spec.subnet).network_address)
     return _FIRST_HEALTH_PORT + offset % _HEALTH_PORTS
 
 
 async def server_states(cluster: Cluster, service: ServiceSpec) -> dict[tuple[str, str], tuple[str, str]]:
-    """Return (status, check status) by (section, node), as HAProxy's statistics say them. Raises OSError."""
+    """Return (status, check status) by (section, node), from HAProxy's statistics. Raises OSError."""
     answer = await http.request(
         http.Secured(cluster.lab), (service.address, STATS_PORT), "GET", "/;csv", timeout_s=LOOK_TIMEOUT_S
     )
@@ -313,9 +323,13 @@ async def server_states(cluster: Cluster, service: ServiceSpec) -> dict[tuple[st
 
 
 async def _unchecked(cluster: Cluster, service: ServiceSpec, nodes: set[str] | None) -> str:
-    """Return "" once every node was checked: until then HAProxy takes each for what is asked for.
+    """Return "" once every node has been checked, or else the reason to wait.
 
-    nodes: those that it must list. After a reload, the old process answers until the new one has the ports.
+    Until its first check, HAProxy assumes that a node has the right role for every port.
+
+    Args:
+        nodes: The nodes that HAProxy must list. After a reload, the old process responds until the new one has
+            taken over the ports.
     """
     try:
         states = await server_states(cluster, service)

@@ -1,6 +1,7 @@
-"""How HAProxy checks nodes and how long it waits: what a person may set of it.
+"""The ``haproxy`` section of a cluster file: the health checks, timeouts and limits that the user can set.
 
-Source: HAProxy configuration manual, "timeout …", "server and default-server options", "balance", "option httpchk".
+Source: HAProxy configuration manual, "timeout …", "server and default-server options", "balance", "option
+httpchk".
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ def _time(value: object) -> str:
 
 
 def _check(value: object) -> str:
-    if value is None:  # as --set haproxy.write_check= says it
+    if value is None:  # This is what `--set haproxy.write_check=` gives.
         return ""
     if not isinstance(value, str) or (value and not _CHECK.fullmatch(value)):
         raise ValueError(f"must be a path such as /primary or /replica?lag=1MB, got {kind_of(value)}")
@@ -42,7 +43,7 @@ Count = Annotated[int, PlainValidator(whole(1, 1_000_000))]
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class HaproxySpec:
-    """Settings of every HAProxy. The defaults are quick to see a node's new role; HAProxy's own take 6 s and more."""
+    """The settings of every HAProxy. These defaults detect a role change quickly; HAProxy's own take 6 s or more."""
 
     maxconn: Count = Field(default=2000, description="maximum number of concurrent connections")
     timeout_connect: HaproxyTime = Field(default="2s", description="timeout for connecting to a server")

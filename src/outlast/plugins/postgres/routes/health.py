@@ -1,9 +1,11 @@
-"""Says over HTTP what each server is, for a balancer of a system whose nodes do not say it themselves.
+"""An HTTP health check service for HAProxy, for systems whose nodes do not report their own role.
 
-    OPTIONS /primary    200 when the node takes writes      OPTIONS /standby    200 when it is in recovery
+    OPTIONS /primary    200 if the node accepts writes
+    OPTIONS /standby    200 if the node is in recovery
 
-It runs on the balancer's host, one port of 127.0.0.1 a node, so what it sees is what the balancer could reach. It
-keeps a connection to each server and asks it all the time; an answer is as old as the last one, at most FRESH_S.
+It listens on one port of 127.0.0.1 for each node. It runs on the proxy's host, so it can reach the same servers
+as the proxy. It polls each server over a persistent connection, and answers from the latest result if that is
+at most ``FRESH_S`` old.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ REQUEST_TIMEOUT_S: Final = 2.0
 
 @dataclass(frozen=True, slots=True)
 class CheckedNode:
-    """A server at address:port, asked about at 127.0.0.1:listen."""
+    """A server at ``address:port``, whose health check is served at ``127.0.0.1:listen``."""
 
     name: str
     address: str
@@ -37,7 +39,7 @@ class CheckedNode:
 
 @dataclass(frozen=True, slots=True)
 class HealthConfig:
-    """Which servers are asked, and as whom."""
+    """The servers to check, and the credentials to connect with."""
 
     nodes: tuple[CheckedNode, ...]
     database: str
@@ -45,18 +47,17 @@ class HealthConfig:
     passfile: str
 
     def to_document(self) -> dict[str, Any]:
-        """Return it as JSON."""
         return asdict(self)
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> HealthConfig:
-        """Read what to_document wrote."""
+        """Parse the output of ``to_document``."""
         nodes = tuple(CheckedNode(**node) for node in document["nodes"])
         return cls(nodes, document["database"], document["user"], document["passfile"])
 
 
 class NodeHealth:
-    """What one server last said, and when. path: the check that it passes, "" for none."""
+    """Polls one server's role, and answers health checks from the latest result."""
 
     def __init__(self, node: CheckedNode, config: HealthConfig) -> None:
         self._node = node
@@ -65,16 +66,16 @@ class NodeHealth:
         self._at_ns = 0
 
     def passes(self, path: str, now: int) -> bool:
-        """Return whether the server is what path asks for, by an answer that is not too old."""
+        """Return whether the server recently reported the role that ``path`` requests."""
         return path == f"/{self._role}" and seconds_between(self._at_ns, now) <= FRESH_S
 
     def note(self, *, in_recovery: bool, at_ns: int) -> None:
-        """Keep what the server said."""
+        """Record the role that the server reported."""
         self._role, self._at_ns = ("standby" if in_recovery else "primary"), at_ns
 
     async def watch(self) -> None:
-        """Ask for ever."""
-        import psycopg  # here: it takes a tenth of a second, in which the ports can be opened
+        """Poll the server until cancelled, and reconnect after any error."""
+        import psycopg  # Imported late: it takes 0.1 s, and the ports can be opened first.
 
         node, config = self._node, self._config
         while True:
@@ -98,7 +99,7 @@ class NodeHealth:
             await asyncio.sleep(POLL_S)
 
     async def _ask(self, connection: Any) -> None:
-        from outlast.plugins.postgres.servers.views import IS_STANDBY  # here: it imports psycopg
+        from outlast.plugins.postgres.servers.views import IS_STANDBY  # Imported late: it imports psycopg.
 
         while True:
             async with asyncio.timeout(ASK_TIMEOUT_S):
@@ -119,7 +120,7 @@ class NodeHealth:
 
 
 async def serve(path: Path) -> None:
-    """Listen and ask until cancelled. The file is written as a whole, and read again whenever it has changed."""
+    """Serve health checks until cancelled. The configuration file is replaced atomically, and reread on change."""
     served: dict[CheckedNode, tuple[asyncio.Server, asyncio.Task[None]]] = {}
     read_at = 0
     while True:

@@ -1,4 +1,4 @@
-"""The client's own library tries every node in turn: nothing stands between, and nothing has to be told."""
+"""The libpq route: the client library tries each node in turn, with no proxy in between and nothing to reconfigure."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from outlast.systems.base import RouteView
 
 
 class LibpqRoute:
-    """A connection string with all nodes, those of ``prefer_zone`` first, and the session attributes that it wants."""
+    """A multi-host connection string with ``target_session_attrs``. Nodes in ``prefer_zone`` come first."""
 
     kind = "libpq"
     services: tuple[str, ...] = ()
     prepared = True
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route to each role; there is one for every cluster of servers."""
+        """Return the route to each role. These routes exist for every PostgreSQL cluster."""
         preferred = preferred_nodes(spec)
         nodes = sorted(spec.nodes, key=lambda node: node not in preferred)
         hosts = [(node.address, POSTGRES_PORT) for node in nodes]

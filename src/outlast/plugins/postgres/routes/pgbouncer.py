@@ -1,7 +1,8 @@
-"""PgBouncer in transaction mode, on a host of its own, through HAProxy: few connections to servers for many clients.
+"""Runs PgBouncer on its own host, in transaction pooling mode, in front of HAProxy.
 
-A client's connection survives a failover; what it had open does not. A statement that was prepared on one server
-connection is not on the next, so clients that come this way prepare none. Source: PgBouncer's manual, "Features".
+A client's connection survives a failover, but its open transaction does not. A statement that was prepared on
+one server connection does not exist on the next, so clients on this route do not use prepared statements.
+Source: PgBouncer's manual, "Features".
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ _TLS: Final = {
     "client_tls_sslmode": "require",
     "client_tls_cert_file": certificates.HOST_PEM,
     "client_tls_key_file": certificates.HOST_PEM,
-    "client_tls_ca_file": certificates.TRUSTED,  # it checks any certificate that a client shows
+    "client_tls_ca_file": certificates.TRUSTED,  # It verifies any certificate that a client presents.
     "server_tls_sslmode": "verify-full",
     "server_tls_ca_file": certificates.TRUSTED,
 }
@@ -53,7 +54,7 @@ _REFUSED: Final = re.compile(r"unknown parameter: pgbouncer/(\S+)|invalid value 
 
 
 class PgbouncerRoute:
-    """Through every PgBouncer of the spec. Reads have a database of their own: the name with ``_read`` after it."""
+    """The route through PgBouncer. Reads use a separate database name, which has the suffix ``_read``."""
 
     kind = "pgbouncer"
     services: tuple[str, ...] = ("haproxy", "pgbouncer")
@@ -64,7 +65,7 @@ class PgbouncerRoute:
         return HaproxyRoute().delay(spec)
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route to each role; both lead over one port."""
+        """Return the route to each role. Both use the same port."""
         services = services_of(spec, self.kind)
         if not services or not services_of(spec, "haproxy"):
             return ()
@@ -77,7 +78,7 @@ class PgbouncerRoute:
 
 
 class PgbouncerService(Service):
-    """The program."""
+    """The PgBouncer service."""
 
     kind = "pgbouncer"
     role = Role.BALANCER
@@ -89,12 +90,12 @@ class PgbouncerService(Service):
     config_files = on_demand(".export:pgbouncer_files")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what the installed PgBouncer refuses of its settings, or None."""
+        """Return why the installed PgBouncer rejects the cluster's settings, or None."""
         own = {name: text(value) for name, value in PGBOUNCER_SECTION.of(spec).items()}
         return next((f"pgbouncer.{name}: {reason}" for name, reason in refusals(own).items()), None)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Needs the program, and an HAProxy that knows the primary."""
+        """Require PgBouncer to be installed, and an HAProxy to find the primary."""
         if not services_of(spec, "haproxy"):
             return (
                 "PgBouncer connects through HAProxy, but the cluster has none; add {name: haproxy, kind: haproxy} "
@@ -103,7 +104,7 @@ class PgbouncerService(Service):
         return missing("pgbouncer", image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start it where it does not run, and wait until it accepts connections."""
+        """Start PgBouncer unless it is running, and wait until it accepts connections."""
         host = cluster.lab.hosts[service.name]
         if PROCESS not in {process.name for process in await host.processes() if process.state != "Z"}:
             spec = cluster.spec
@@ -113,7 +114,7 @@ class PgbouncerService(Service):
             argv = [program("pgbouncer", host.image), str(config)]
             await host.spawn(Program(PROCESS, argv, self.logs["pgbouncer"], uid=POSTGRES_UID))
 
-        async def deaf() -> str:  # its port is not published yet, so no query can be asked
+        async def deaf() -> str:  # Its port is not published yet, so a query is not possible.
             try:
                 (await cluster.lab.dial(service.address, CLIENT_PORT, LOOK_TIMEOUT_S)).close()
             except OSError:
@@ -127,7 +128,7 @@ class PgbouncerService(Service):
             raise ClusterError(error.message + (f"\n{said}" if said else "")) from error
 
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return whether a query through it is answered, by the primary or, while there is none, by a standby."""
+        """Return whether a query through PgBouncer succeeds, on the primary or else on a standby."""
         database = cluster.spec.database
         return await answers_query(
             cluster, [(service.name, database), (service.name, database + READ_SUFFIX)]
@@ -135,7 +136,7 @@ class PgbouncerService(Service):
 
 
 def pgbouncer_config(spec: ClusterSpec, service: ServiceSpec, users: str) -> str:
-    """Return pgbouncer.ini. users: the path of the file with the users' passwords."""
+    """Return pgbouncer.ini. ``users`` is the path of the ``auth_file``."""
     hosts = ",".join(balancer.address for balancer in services_of(spec, "haproxy"))
     settings = {
         "pool_mode": "transaction",
@@ -166,9 +167,10 @@ def pgbouncer_config(spec: ClusterSpec, service: ServiceSpec, users: str) -> str
 
 
 def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
-    """Return what the installed PgBouncer says against settings, by name; {} when it takes all, or is missing.
+    """Return the error for each setting that is rejected, by name. PgBouncer is only asked if it is installed.
 
-    It has no option for that: it reads its file first of all, and this file gives it nowhere to listen.
+    PgBouncer has no option to check a configuration, so it is started with nowhere to listen. It parses the
+    file first, and then exits.
     """
     if wired := {
         name: "cannot be set: Outlast manages PgBouncer's listen address and authentication"
@@ -197,7 +199,7 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
             if refused := {
                 name: f"PgBouncer reports: {text}" for name, text in said.items() if name in parameters
             }:
-                # It stops at the first setting that it refuses.
+                # PgBouncer stops at the first setting that it rejects, so check the rest again.
                 return refused | refusals(
                     {name: value for name, value in parameters.items() if name not in refused}
                 )
@@ -205,5 +207,5 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
 
 
 def userlist(passwords: Mapping[str, str]) -> str:
-    """Return PgBouncer's file of users. Passwords in clear: it must log in to the servers with them."""
+    """Return PgBouncer's ``auth_file``. The passwords are in plain text because it logs in to servers with them."""
     return "".join(f"{identifier(user)} {identifier(word)}\n" for user, word in passwords.items())
