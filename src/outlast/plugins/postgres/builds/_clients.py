@@ -43,15 +43,15 @@ def client_bin_dir(cluster: Cluster, version: str | None = None) -> Path | None:
 
 
 def server_build(spec: ClusterSpec) -> PostgresInstall | None:
-    """Return the PostgreSQL that a lab of this cluster runs, if its system tells. Raises UnavailableError."""
-    from outlast.systems.registry import system  # here: it takes longer to import than psql takes to run
+    """Return the PostgreSQL that this cluster runs in a lab, or None if it has none. Raises UnavailableError."""
+    from outlast.systems.registry import system  # Imported late: it is slower than psql itself.
 
     choose = getattr(system(spec.system), "postgres", None)
     return choose(spec) if choose else None
 
 
 def lab_build(lab: Lab) -> PostgresInstall | None:
-    """Return the PostgreSQL that a lab runs, or None. The answer is kept in the lab until an upgrade changes it."""
+    """Return the PostgreSQL that a lab runs, or None. The result is cached in the lab until an upgrade changes it."""
     with contextlib.suppress(ConfigError, UnavailableError):  # the lab is incomplete, or its build has gone
         document = lookup.read_document(lab)
         choice = [document.get("version"), document.get("bin")]
@@ -59,7 +59,7 @@ def lab_build(lab: Lab) -> PostgresInstall | None:
             noted_choice, noted = json.loads((lab.folder / _NOTE).read_bytes())
             if noted_choice == choice:
                 return PostgresInstall(**noted | {"bin_dir": Path(noted["bin_dir"])}) if noted else None
-        from outlast.config import read_stored_cluster  # here, as above
+        from outlast.config import read_stored_cluster  # Imported late, as above.
 
         build = server_build(read_stored_cluster(lab.folder / lookup.SPEC_NAME))
         with contextlib.suppress(OSError):

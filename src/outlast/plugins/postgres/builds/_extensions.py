@@ -59,7 +59,7 @@ def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: C
 
     Args:
         spec: The cluster.
-        places: The file and line that creates each extension, where one does.
+        places: The file and line that creates each extension, for those that a data file creates.
         supplied: Extensions that the hosts get from the user's own files.
     """
     wanted = [name for name in _EXTENSIONS.of(spec) if name not in supplied]

@@ -1,7 +1,8 @@
-"""The child process of fetch.py: installs a package of conda-forge with py-rattler.
+"""The child process of fetch.py, which installs a conda-forge package with py-rattler.
 
-Arguments: VERSION STAGING TIMEOUT_S PACKAGE. It prints the exact version, and the build is in STAGING/<that>,
-prepared to run from STAGING/../<that>. On failure stderr has the reason on one line and a hint on the next.
+The arguments are VERSION STAGING TIMEOUT_S PACKAGE. It installs the build in STAGING/<exact version>, prepared
+to run from STAGING/../<exact version>, and prints the exact version. On failure, it prints the reason on the
+first line of stderr and a hint on the second.
 """
 
 from __future__ import annotations

@@ -57,7 +57,7 @@ def conda_settings(environment: Mapping[str, str]) -> CondaSettings:
         for scheme in ("http", "https")
         if (proxy := text("proxy_servers", scheme))
     }
-    # ssl_verify may also be a switch. Verification is never turned off from here.
+    # ssl_verify may also be a boolean, which is ignored. Outlast never turns verification off.
     bundles = (text("ssl_verify"), environment.get("SSL_CERT_FILE"), environment.get("REQUESTS_CA_BUNDLE"))
     if bundle := next((path for path in bundles if path and Path(path).expanduser().is_file()), None):
         variables["SSL_CERT_FILE"] = str(Path(bundle).expanduser())

@@ -1,7 +1,7 @@
 """Fetches a PostgreSQL build from conda-forge into the cache.
 
-A build is assembled in a hidden directory, tried, and renamed into place, so it is either complete or absent. The
-download runs in a child process (conda_download.py), because py-rattler's threads cannot be cancelled.
+A build is assembled in a hidden directory, tested, and renamed into place, so it is either complete or absent.
+The download runs in a child process (conda_download.py), because py-rattler's threads cannot be cancelled.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from outlast.plugins.postgres.builds.install import (
 
 FETCH_TIMEOUT_S: Final = 900.0
 _OLDEST_FETCHED: Final = 12
-"""Presets need a newer version, but files that run as written do not."""
+"""The oldest major version that can be fetched. Presets need a newer one, but the user's own files can run on it."""
 _STAGING: Final = ".partial-"
 
 
@@ -75,7 +75,7 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
                     f"conda-forge's PostgreSQL {exact} does not run on this machine",
                     hint="this build requires glibc and a cache directory (OUTLAST_CACHE) that is not mounted noexec",
                 )
-            shutil.rmtree(folder / exact, ignore_errors=True)  # a damaged build, which fetched() passed over
+            shutil.rmtree(folder / exact, ignore_errors=True)  # Remove a damaged build, if there is one.
             (staging / exact).rename(folder / exact)
         finally:
             shutil.rmtree(staging, ignore_errors=True)
@@ -84,7 +84,7 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
 
 
 async def _download(version: str, staging: Path, program: str = "PostgreSQL") -> str:
-    """Install a build in a directory of staging that is named after its exact version, and return that name."""
+    """Install a build in ``staging/<exact version>``, and return the exact version."""
     timeout_s = scaled(FETCH_TIMEOUT_S)
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-P", "-m", "outlast.plugins.postgres.builds.conda_download"),

@@ -1,4 +1,4 @@
-"""Whether Outlast may download a PostgreSQL that a cluster needs: only when the user has said so."""
+"""Decides whether Outlast may download a PostgreSQL build. It does so only with the user's consent."""
 
 from __future__ import annotations
 

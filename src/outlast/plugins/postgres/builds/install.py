@@ -1,4 +1,4 @@
-"""Finds PostgreSQL: the wheel's own, the machine's, and what was fetched; or what a container image has."""
+"""Finds PostgreSQL installations: bundled in the wheel, installed on this machine, fetched, or in a container image."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ BUILD: Final = "build"
 FETCHED: Final = "conda-forge"
 OLDEST_MAJOR: Final = 13
 NEWEST_MAJOR: Final = 18
-"""Fetched for a cluster that names no version."""
+"""The major version that is fetched for a cluster that specifies none."""
 CONTRIB: Final = frozenset({
     "auth_delay", "auto_explain", "hstore", "passwordcheck", "pg_buffercache", "pg_prewarm", "pg_stat_statements",
     "pg_trgm", "pgcrypto", "pgoutput", "plpgsql", "postgres_fdw", "test_decoding",
@@ -66,7 +66,7 @@ class PostgresInstall:
         return any(_is_file(folder / f"{name}.so", self.image) for folder in (lib / "postgresql", lib))
 
     def _lacking(self, extensions: Sequence[str]) -> list[str]:
-        """Return those of some extensions that it lacks; none if its directory of extensions cannot be found."""
+        """Return the given extensions that it lacks, or [] if its extension directory cannot be found."""
         prefix = self.bin_dir.parent
         shares = [prefix / "share" / part for part in ("", "postgresql", "pgsql")]
         if prefix.parent == Path("/usr/lib/postgresql"):
@@ -112,7 +112,7 @@ def installed(origin: Origin = None) -> tuple[PostgresInstall, ...]:
     for bin_dir, source in places:
         if not all(_is_file(bin_dir / program, image) for program in NEEDED):
             continue
-        if source == FETCHED:  # it was tried when it was fetched
+        if source == FETCHED:  # It was tested when it was fetched.
             installs.append(PostgresInstall(bin_dir.parent.name, bin_dir, source))
         else:
             printed = self_description(str(bin_dir / "postgres"), "--version", image)
@@ -136,20 +136,21 @@ def find(
     prefer: str | None = None,
     _extensions: Sequence[str] = (),
 ) -> PostgresInstall:
-    """Return the PostgreSQL to use: the newest of that major version, or of all when version is None.
+    """Return the PostgreSQL installation to use.
 
-    A fetched build is chosen only when no other fits, so a download does not change what other clusters run.
+    Without a version, the bundled installation is preferred. A fetched build is chosen only when no other fits,
+    so a download does not change what other clusters run.
 
     Args:
-        version: A major or an exact version.
+        version: A major or an exact version, or None for any.
         origin: Where to look.
-        tls: It must have been built with OpenSSL.
-        libraries: Among the builds of one major version, one that has these wins.
-        prefer: Among those, this exact version wins.
-        _extensions: They count like libraries.
+        tls: Whether it must have been built with OpenSSL.
+        libraries: Among the builds of one major version, one that has these libraries is preferred.
+        prefer: An exact version that is preferred among otherwise equal builds.
+        _extensions: Builds that lack fewer of these are preferred, after ``libraries``.
 
     Raises:
-        UnavailableError: There is none; the message names what there is.
+        UnavailableError: No installation matches. The message lists the available ones.
     """
     candidates = [
         install
@@ -198,9 +199,12 @@ def _not_found(version: int | str | None, origin: Origin, *, tls: bool) -> Unava
 
 
 def newest_psql(*, tls: bool = False) -> Path:
-    """Return a psql for servers of any version here, the wheel's newest first; runs nothing to find it.
+    """Return a psql for servers of any version, preferring the newest bundled one. Raises UnavailableError.
 
-    tls: prefer the machine's, because the wheel's has no TLS. Raises UnavailableError when there is none.
+    This normally finds it without running any program.
+
+    Args:
+        tls: Prefer this machine's psql, because the bundled one does not support TLS.
     """
     if tls and (own := shutil.which("psql")):
         return Path(own)

@@ -17,9 +17,9 @@ from outlast.systems.base import Progress
 
 
 async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec:
-    """Fetch the cluster's PostgreSQL if the machine lacks it, and return the cluster to bring up.
+    """Fetch the cluster's PostgreSQL if this machine lacks it, and return the spec to start.
 
-    What a download would not solve is left to the system's own checks.
+    Problems that a download would not solve are left to the system's own checks.
 
     Raises:
         UnavailableError: A download is needed and was not allowed, or failed.
@@ -45,7 +45,7 @@ async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec
 
 
 def _need(spec: ClusterSpec) -> tuple[str, str] | None:
-    """Return the version to fetch and what the machine lacks, or None if a download is needless or of no use."""
+    """Return the version to fetch and what this machine lacks, or None if a download would not help."""
     libraries = preloaded_libraries(spec)
     try:
         install = postgres_of(spec)
