@@ -1,4 +1,4 @@
-"""Fits statements that were written for another cluster to a lab's database and roles."""
+"""Adapts statements that were written for another cluster to a lab's database and roles."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Runs the data files on the primary of a healthy lab, and waits until the standbys have the result.
 
-The application's role runs them, so that it owns what they create. It is a superuser only meanwhile.
+The application's role runs them, so that it owns what they create. It is made a superuser only during the load.
 """
 
 from __future__ import annotations
@@ -33,9 +33,10 @@ from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
 from outlast.systems.wait import wait_for
 
 CATCH_UP_TIMEOUT_S: Final = 120.0
-"""Added to twice the time that loading took."""
+"""The time that standbys get to catch up, in addition to twice the time that loading took."""
 
-# Logs are stored with a run, so the file's statements stay out of them. The cluster's timeouts are for its clients.
+# Statement logging is off, because logs are stored with the run and must not contain the file's statements.
+# Timeouts are off, because they are meant for the cluster's clients.
 _SESSION: Final = """
 SELECT set_config(name, wanted, false) FROM pg_settings JOIN (VALUES
   ('client_encoding', 'UTF8'), ('lc_messages', 'C'), ('synchronous_commit', 'off'), ('log_min_messages', 'fatal'),
@@ -57,13 +58,13 @@ SELECT CASE WHEN NOT pg_is_in_recovery() THEN 0
             WHEN current_setting('recovery_min_apply_delay') = '0' THEN {0}::pg_lsn - pg_last_wal_replay_lsn()
             ELSE {0}::pg_lsn - coalesce(pg_last_wal_receive_lsn(), '0/0') END
 """
-# PostgreSQL gives these names in no field of an error but its message.
+# PostgreSQL reports these names only in the error message, not in a separate field.
 _NO_ROLE: Final = re.compile(r'role "(.+)" does not exist')
 _NO_EXTENSION: Final = re.compile(
     r'extension "(.+)" is not available|extension control file ".*/(.+)\.control"'
 )
 _CLEANS: Final = r"DROP\b|ALTER TABLE .* DROP (?:CONSTRAINT|DEFAULT)\b|SELECT pg_catalog\.lo_unlink"
-"""What ``pg_dump --clean`` starts with. A new lab has none of those objects."""
+"""The statements that ``pg_dump --clean`` starts with. The objects that they drop do not exist in a new lab."""
 _NOT_THERE: Final = (
     psycopg.errors.UndefinedTable,
     psycopg.errors.UndefinedObject,
@@ -128,7 +129,7 @@ async def _behind(connection: Connection, position: str) -> str:
 
 
 class _DataLoader:
-    """One load. admin: a superuser's connection to the primary, which no file's statement uses."""
+    """Loads the data files. ``admin`` is a superuser connection to the primary, which runs none of their statements."""
 
     def __init__(self, cluster: Cluster, primary: str, admin: Connection, progress: Progress) -> None:
         self._cluster, self._primary, self._admin, self._progress = cluster, primary, admin, progress
@@ -138,7 +139,7 @@ class _DataLoader:
         self._statement = SqlStatement("", 1)
 
     async def require_extensions(self) -> None:
-        """Ask the server, because the files of a build with an unusual layout could not be checked."""
+        """Check the extensions on the server, because they cannot be checked on disk in an unusual build layout."""
         available = await _query(self._admin, "SELECT name FROM pg_available_extensions")
         for name in _EXTENSIONS.of(self._spec):
             if name not in available:
@@ -192,7 +193,7 @@ class _DataLoader:
                             f"{file.place(self._statement.line)}: {self._primary} closed the connection while loading",
                             hint="check that the lab has enough disk space and memory for the data and its WAL",
                         ) from error
-                    # The server's whole error may quote secrets.
+                    # The full server error may contain secrets.
                     raise self._explained(error, file, script) from None
                 finally:
                     await connection.close()
@@ -205,7 +206,7 @@ class _DataLoader:
     async def _session(
         self, connection: Connection, file: DataFile, script: SqlScript, fitting: LabFitting
     ) -> bool:
-        """Run statements until the file connects again or ends. Return whether it connects again."""
+        """Run statements until the next connect command or the end of the file. Return True for a connect command."""
         await connection.execute(raw(f"{_SESSION}; SET SESSION AUTHORIZATION {self._user}"))
         reconnects, begun_line = False, 0
         for statement in script:
@@ -237,7 +238,7 @@ class _DataLoader:
         return reconnects
 
     async def _run_adding_roles(self, connection: Connection, text: str, *, in_transaction: bool) -> None:
-        """Run a statement again for each role that it needs and the lab lacks."""
+        """Run a statement. Whenever it fails because a role is missing, create that role and retry."""
         while True:
             try:
                 # Inside a transaction, this is a savepoint.
@@ -247,7 +248,7 @@ class _DataLoader:
                 role = _NO_ROLE.fullmatch(error.diag.message_primary or "")
                 if role is None or role[1] in self._added_roles or role[1].startswith("pg_"):
                     raise
-                # The wait is for a role that the file's open transaction has dropped.
+                # This would block if the file's open transaction has dropped the role, hence the timeout.
                 await self._admin.execute(
                     raw(f"SET LOCAL lock_timeout = '10s'; CREATE ROLE {identifier(role[1])}")
                 )

@@ -23,7 +23,7 @@ _CHUNK_CHARS: Final = 1 << 17
 
 @dataclass(frozen=True, slots=True)
 class SqlStatement:
-    """A statement without its comments and semicolon, or a psql command. rows: the data of a COPY FROM stdin."""
+    """A statement without its comments and semicolon, or a psql command. ``rows`` is the data of a COPY FROM stdin."""
 
     text: str
     line: int
@@ -35,7 +35,7 @@ class SqlStatement:
 
 
 def unquoted(name: str) -> str:
-    """Return the name that an identifier or a string stands for."""
+    """Return the name that a quoted or unquoted identifier, or a string literal, denotes."""
     return name[1:-1].replace(name[0] * 2, name[0]) if name[0] in "\"'" else name.lower()
 
 
@@ -43,8 +43,8 @@ class SqlScript:
     """The statements of one file. Iteration resumes where it stopped, and raises ConfigError if the file ends early.
 
     Attributes:
-        dumped_major: The version of the server that pg_dump read, once its header has been passed.
-        is_unfinished: Whether pg_dump's first comment has been passed, and not its last.
+        dumped_major: The major version of the dumped server, once pg_dump's header has been read.
+        is_unfinished: Whether pg_dump's opening comment has been read but its closing comment has not.
     """
 
     def __init__(self, file: DataFile, lines: Iterator[str]) -> None:
@@ -110,7 +110,10 @@ class SqlScript:
         return SqlStatement("\\" + self._take(len(self._line)).strip(), self._number)
 
     def _completed(self, token: str) -> str:
-        """Read to the end of the string or comment that a token opens, and return what stands for it."""
+        """Read to the end of the string or comment that a token opens.
+
+        Return the string, or whitespace for a comment.
+        """
         if token == "--":
             self._note(self._take(len(self._line)).strip())
             return "\n"

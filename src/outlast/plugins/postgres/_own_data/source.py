@@ -1,4 +1,4 @@
-"""Reads the lines of a SQL file, or those that pg_restore makes of an archive."""
+"""Reads the lines of a SQL file, or of the SQL that pg_restore generates from an archive."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _EXPECTED: Final = "specify a SQL file, which may be gzipped, or a pg_dump archi
 
 @dataclass(frozen=True, slots=True)
 class DataFile:
-    """One entry of ``data``. encoding: of a SQL file, or None for an archive."""
+    """One file in the ``data`` setting. ``encoding`` is that of a SQL file, or None for a pg_dump archive."""
 
     path: Path
     encoding: str | None = None
@@ -63,7 +63,7 @@ class DataFile:
         return file if is_archive else cls(path, detect_encoding(head), is_gzipped)
 
     def place(self, line: int) -> str:
-        """Return the name of a line for a message."""
+        """Return the location of a line, for use in a message."""
         if self.encoding is None:
             return f"{self.path} (line {line} of pg_restore --create -f -)"
         return f"{self.path}:{line}"

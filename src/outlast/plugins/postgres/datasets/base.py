@@ -1,4 +1,4 @@
-"""What a dataset is: tables, a few sample rows that are always the same, and as many made ones as asked for."""
+"""The interface of a dataset: its tables, a few fixed sample rows, and any number of generated rows."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _ESCAPES: Final = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "
 
 @dataclass(frozen=True, slots=True)
 class RowBatch:
-    """Rows of one table in COPY's text format. columns: those that data holds, others take their defaults."""
+    """Rows of one table in COPY's text format. Columns that are not in ``columns`` get their defaults."""
 
     table: str
     columns: tuple[str, ...]
@@ -30,33 +30,33 @@ class Dataset(Protocol):
 
     @property
     def tables(self) -> tuple[str, ...]:
-        """Its tables, each after those that it refers to."""
+        """Its tables, ordered so that each comes after the tables that it references."""
         ...
 
     @property
     def schema(self) -> tuple[str, ...]:
-        """The statements that make the tables, run before there are rows."""
+        """The statements that create the tables. They run before the rows are loaded."""
         ...
 
     @property
     def constraints(self) -> tuple[str, ...]:
-        """The statements that add references and indexes, run after the rows: many times quicker than before."""
+        """The statements that add foreign keys and indexes. They run after the load, which is much faster."""
         ...
 
     def sample(self) -> Iterator[RowBatch]:
-        """Yield the sample rows, tables in order; the same ones always."""
+        """Yield the fixed sample rows, in the order of ``tables``."""
         ...
 
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
-        """Yield that many further rows in all, tables in order; the same ones for the same seed.
+        """Yield a total of ``rows`` additional rows, in the order of ``tables``. The seed determines them.
 
-        Raises ConfigError when the dataset has none to make.
+        Raises ConfigError if the dataset cannot generate rows.
         """
         ...
 
 
 def batch(table: str, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> RowBatch:
-    """Return rows as a batch; None becomes a null, everything else its text."""
+    """Encode rows as a batch. None becomes NULL, and any other value is converted with ``str``."""
     lines = ["\t".join(map(_field, row)) for row in rows]
     return RowBatch(table, tuple(columns), "".join(f"{line}\n" for line in lines).encode(), len(lines))
 

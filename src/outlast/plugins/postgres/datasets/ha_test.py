@@ -1,4 +1,4 @@
-"""The table that Patroni's test suite writes to; each row says which node took it."""
+"""The ``ha-test`` dataset: the table that Patroni's test suite writes to. Each row names the node that accepted it."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ class HaTestDataset:
     constraints: tuple[str, ...] = ()
 
     def sample(self) -> Iterator[RowBatch]:
-        """Yield nothing: tests count what they write."""
+        """Yield nothing. The table must start empty, because tests count the rows that they write."""
         yield from ()
 
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
-        """Refuse: tests count what they write."""
+        """Raise ConfigError. The table must start empty, because tests count the rows that they write."""
         raise ConfigError(
             "the ha-test dataset cannot generate rows",
             key="dataset_rows",

@@ -1,6 +1,7 @@
-"""A clinic's data: facilities, providers, patients, what was done for them, and a log of who did what.
+"""The ``healthcare`` dataset: a clinic's facilities, providers, patients, their treatment, and an audit log.
 
-The sample rows are a few people to look at; ``dataset_rows`` has any number more made (see healthcare_rows.py).
+It has a few sample rows for browsing. ``dataset_rows`` generates any number of additional rows (see
+healthcare_rows.py).
 """
 
 from __future__ import annotations
@@ -181,9 +182,9 @@ class HealthcareDataset:
             )
 
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
-        """Yield made rows for all eight tables."""
+        """Yield generated rows for all eight tables."""
         from outlast.plugins.postgres.datasets.healthcare_rows import (
-            made,  # here: it needs numpy, and bring-ups mostly do not
+            made,  # Imported late: it needs numpy, which most labs do not.
         )
 
         yield from made(rows, seed)

@@ -1,4 +1,4 @@
-"""The columns of the healthcare data set, by table: what sample rows and generated rows fill alike."""
+"""The columns of the healthcare dataset, which the sample rows and the generated rows share."""
 
 from __future__ import annotations
 
@@ -22,4 +22,4 @@ COLUMNS: Final[dict[str, tuple[str, ...]]] = {
                     "reference_range", "abnormal", "test_date"),
     "audit_log": ("event_time", "actor", "action", "context"),
 }  # fmt: skip
-"""The columns of each table that rows are loaded into, tables in the order of their references."""
+"""The columns that are loaded in each table. Each table comes after the tables that it references."""

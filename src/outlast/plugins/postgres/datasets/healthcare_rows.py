@@ -1,8 +1,9 @@
-"""Makes any number of rows of the clinic's tables: plausible, the same for the same seed, 0.3 million a second.
+"""Generates any number of plausible rows for the healthcare dataset, deterministically from a seed.
 
-Nothing is remembered from row to row. Each choice is a hash of (seed, purpose, row), so the key of any patient can
-be computed where another table refers to it. Hashes are those of splitmix64 (Steele, Lea, Flood, 2014), on whole
-columns at a time.
+The generator keeps no state between rows. Each choice is a hash of (seed, purpose, row), so a table that
+references a patient can compute that patient's key directly. The hash is splitmix64 (Steele, Lea, Flood, 2014),
+applied to an entire column at a time. It produces about 300,000 rows per second, in O(rows) time and
+O(BATCH_ROWS) memory.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _SHARES: Final = {
     "prescriptions": 0.12,
     "lab_results": 0.1,
 }
-"""Of all rows; what is left is audit_log's. What other tables refer to has one row at least."""
+"""Each table's share of all rows. audit_log gets the rest, and every table listed here gets at least one row."""
 
 
 def _words(text: str) -> tuple[str, ...]:
@@ -104,13 +105,13 @@ _BIRTH_DAYS: Final = 365 * 95
 
 
 def row_counts(rows: int) -> dict[str, int]:
-    """Return how many of a number of made rows go to each table; they add up. They want at least 30."""
+    """Divide a total of ``rows``, which must be at least 30, among the tables."""
     counts = {table: max(1, int(rows * share)) for table, share in _SHARES.items()}
     return {**counts, "audit_log": rows - sum(counts.values())}
 
 
 def made(rows: int, seed: int) -> Iterator[RowBatch]:
-    """Yield rows in all, tables in the order of their references. O(rows) time, O(BATCH_ROWS) memory."""
+    """Yield a total of ``rows`` rows, with referenced tables first. O(rows) time, O(BATCH_ROWS) memory."""
     counts = row_counts(rows)
     for table, count in counts.items():
         for start in range(0, count, BATCH_ROWS):
@@ -121,14 +122,14 @@ def made(rows: int, seed: int) -> Iterator[RowBatch]:
 
 
 def _mixed(numbers: U64) -> U64:
-    """Return splitmix64's output for each word of its state."""
+    """Apply splitmix64's output function to each number."""
     numbers = (numbers ^ (numbers >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
     numbers = (numbers ^ (numbers >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
     return numbers ^ (numbers >> np.uint64(31))
 
 
 class _Rows:
-    """Some consecutive rows of a table, and the choices made for them."""
+    """A range of consecutive rows in one table, with methods that generate a column of values for them."""
 
     def __init__(self, seed: int, table: str, start: int, length: int, counts: dict[str, int]) -> None:
         self.numbers: U64 = np.arange(start, start + length, dtype=np.uint64)
@@ -137,7 +138,7 @@ class _Rows:
         self._table = table
 
     def hashed(self, purpose: str, numbers: U64 | None = None) -> U64:
-        """Return 64 bits for each row (or each of numbers) that depend on seed, purpose and row alone."""
+        """Return a 64-bit hash of the seed, the purpose and the row number, for each row or each of ``numbers``."""
         state = np.uint64(int.from_bytes(blake2b(f"{self._seed}/{purpose}".encode(), digest_size=8).digest()))
         rows = self.numbers if numbers is None else numbers
         return _mixed(_mixed(rows + state) + np.uint64(0x9E3779B97F4A7C15))
@@ -147,20 +148,20 @@ class _Rows:
         return self.hashed(f"{self._table}/{purpose}") % np.uint64(bound)
 
     def number(self, purpose: str, bound: int, least: int = 0) -> list[str]:
-        """Return such numbers as text, least added to each."""
+        """Return a number from ``least`` to ``least + bound - 1`` for each row, as text."""
         return list(map(str, (self.below(purpose, bound) + np.uint64(least)).tolist()))
 
     def choice(self, purpose: str, of: Sequence[str]) -> list[str]:
-        """Return one of a few words for each row."""
+        """Return one of the strings in ``of`` for each row."""
         return [of[place] for place in self.below(purpose, len(of)).tolist()]
 
     def day(self, purpose: str, days: int, first: date) -> list[str]:
-        """Return one of so many days from the first on."""
+        """Return a date for each row, within the ``days`` days that start at ``first``."""
         table = [(first + timedelta(n)).isoformat() for n in range(days)]
         return self.choice(purpose, table)
 
     def keys(self, kind: str, numbers: U64 | None = None) -> list[str]:
-        """Return the UUID (version 4 in form) of each row of a kind."""
+        """Return the key of each row, or of each of ``numbers``, formatted as a version 4 UUID."""
         high = self.hashed(f"{kind} high", numbers)
         low = self.hashed(f"{kind} low", numbers)
         high = (high & np.uint64(0xFFFFFFFFFFFF0FFF)) | np.uint64(0x4000)
@@ -172,7 +173,7 @@ class _Rows:
         return self.keys(kind, self.below(f"which {kind}", self.counts[table]))
 
     def phone(self, purpose: str) -> list[str]:
-        """Return telephone numbers of the range that is kept for fiction."""
+        """Return phone numbers from the 555-01xx range, which is reserved for fiction."""
         return [f"{200 + n // 100 % 700}-555-01{n % 100:02}" for n in self.below(purpose, 70_000).tolist()]
 
     def place(self) -> tuple[list[str], list[str], list[str], list[str]]:

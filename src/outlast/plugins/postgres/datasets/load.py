@@ -1,4 +1,4 @@
-"""Gives a cluster the dataset of its spec: once, on its first primary; the others get it by replication."""
+"""Loads a cluster's dataset once, on its first primary. The standbys receive it by replication."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from outlast.systems.system import check_dataset_rows
 DATASETS: Final[dict[str, Dataset]] = {
     dataset.name: dataset for dataset in (HealthcareDataset(), ShopDataset(), HaTestDataset())
 }
-"""The datasets there are. A new one is a file in this folder, a line here, and its name in ``section.py``."""
+"""All datasets. To add one, create a module in this package, list it here, and add its name to ``section.py``."""
 
 SEED: Final = 1
 STATEMENT_TIMEOUT_S: Final = 3600.0
@@ -31,7 +31,7 @@ ROWS_MIN: Final = 30
 
 
 def check_dataset(spec: ClusterSpec) -> None:
-    """Raise ConfigError when a spec asks for a dataset where none can be, or for made rows that it has not."""
+    """Raise ConfigError if the system cannot load a dataset, or if the dataset cannot generate the requested rows."""
     name = DATASET.of(spec)
     if name is not None and not spec.traits.has_servers:
         raise ConfigError(f"a dataset requires PostgreSQL, which {spec.system} does not use", key="dataset")
@@ -44,11 +44,11 @@ def check_dataset(spec: ClusterSpec) -> None:
 
 
 async def load_dataset(cluster: Cluster, progress: Progress) -> int:
-    """Make the schema of the cluster's spec on its first primary and fill it; returns the number of rows.
+    """Create and fill the dataset's tables on the first primary, and return the number of rows.
 
-    All in one transaction as the application's role: there is all of it or nothing. The spec's ``sample_rows`` and
-    ``dataset_rows`` say what is in it. Raises ClusterError with the server's words.
-    About 0.1 s without made rows; a million of those take under a minute.
+    The load is a single transaction as the application's role. The spec's ``sample_rows`` and ``dataset_rows``
+    determine the contents. It takes about 0.1 s without generated rows, and under a minute for a million.
+    Raises ClusterError with the server's message.
     """
     spec = cluster.spec
     if (name := DATASET.of(spec)) is None:
@@ -89,11 +89,12 @@ async def _load(connection: Connection, dataset: Dataset, spec: ClusterSpec) -> 
 
 async def _copy(connection: Connection, batches: Iterator[RowBatch]) -> int:
     rows = 0
-    # Rows are made on a thread while the server takes those before.
+    # The next batch is generated in a thread while the server loads the current one.
     upcoming: asyncio.Future[RowBatch | None] = asyncio.ensure_future(asyncio.to_thread(next, batches, None))
     while (batch := await upcoming) is not None:
         upcoming = asyncio.ensure_future(asyncio.to_thread(next, batches, None))
-        # FREEZE: the tables are of this transaction, so no later reader has to write hint bits.
+        # FREEZE is possible because this transaction created the tables. It spares later readers from setting
+        # hint bits.
         command = f"COPY {batch.table} ({', '.join(batch.columns)}) FROM STDIN (FREEZE)"
         async with connection.cursor().copy(command.encode()) as copy:
             await copy.write(batch.data)

@@ -1,4 +1,4 @@
-"""Users and their orders: the sample data of the cluster manager with balancers."""
+"""The ``shop`` dataset: a few users and their orders."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class ShopDataset:
         "ALTER TABLE orders ADD FOREIGN KEY (user_id) REFERENCES users (id)",
         "CREATE INDEX orders_user_id ON orders (user_id)",
         "CREATE INDEX orders_ordered_at ON orders (ordered_at)",
-        # The rows brought their numbers with them; the next ones come from the sequences.
+        # The sample rows have explicit IDs, so the sequences must be advanced past them.
         "SELECT setval('users_id_seq', greatest((SELECT max(id) FROM users), 1), EXISTS (SELECT FROM users))",
         "SELECT setval('orders_id_seq', greatest((SELECT max(id) FROM orders), 1), "
         "EXISTS (SELECT FROM orders))",
@@ -48,7 +48,7 @@ class ShopDataset:
         yield batch("orders", ("id", "user_id", "product", "quantity", "price"), _ORDERS)
 
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
-        """Refuse: it is a handful of rows to look at."""
+        """Raise ConfigError, because this dataset has only its sample rows."""
         raise ConfigError(
             "the shop dataset cannot generate additional rows",
             key="dataset_rows",
