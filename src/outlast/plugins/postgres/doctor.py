@@ -1,4 +1,4 @@
-"""What ``outlast doctor`` checks of PostgreSQL: its installations, and a cluster's replication, data and archive."""
+"""The PostgreSQL checks of ``outlast doctor``: the installations, and a cluster's replication, data and WAL archive."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ CATCH_UP_TIMEOUT_S: Final = 5.0
 LOOK_TIMEOUT_S: Final = 10.0
 
 _FOLLOWS: Final = ("streaming", "secondary")
-"""What Patroni and PostgreSQL, and what pg_auto_failover calls a standby that follows."""
+"""The states of a healthy standby: "streaming" in PostgreSQL and Patroni, and "secondary" in pg_auto_failover."""
 
 _NOT_KNOWN: Final = ("", "unknown", "not known")
-"""What is said of a standby by a manager or a primary that was not reached."""
+"""The states that a standby has when its manager or its primary could not be reached."""
 
 
 def check_postgres() -> list[Diagnosis]:
@@ -43,7 +43,7 @@ def check_postgres() -> list[Diagnosis]:
 
 
 async def _replication(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """A standby that runs, and does not stream, has paused, or falls behind without moving."""
+    """Report running standbys that are not streaming, have paused replay, or lag without making progress."""
     problems = await standbys_answer(cluster, view)
     if view.primary is None or not isinstance(cluster, HasServers):
         return problems
@@ -83,7 +83,7 @@ async def _stall(cluster: HasServers, before: NodeView, now: NodeView) -> Proble
 
 
 async def _data(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """Nodes whose tables do not hold the same as the primary's at one position."""
+    """Report the tables that differ between a standby and the primary at the same WAL position."""
     if not isinstance(cluster, HasServers):
         return []
     if view.primary is None:

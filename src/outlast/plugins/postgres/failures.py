@@ -1,7 +1,7 @@
-"""The failures that ``outlast assess`` tries on PostgreSQL under any manager.
+"""The failures that ``outlast assess`` tests on PostgreSQL under any manager.
 
-They are the incidents of the shipped drills, fitted to one cluster: its own settings, route and timeouts, and the
-lightest load that still shows a lost write.
+They are the scenarios of the built-in drills, adapted to one cluster's settings, route and timeouts. They use
+the lightest workload that can still reveal a lost write.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from outlast.systems.registry import system
 from outlast.units import parse_duration_s
 
 Step = dict[str, JsonValue]
-"""An entry of a timeline, as a drill file has it."""
+"""A timeline entry, in the format of a drill file."""
 
 START_S: Final = 2
 """When the first fault begins. Every client has written by then."""
 BRIEF_S: Final = 8
-"""The length of a fault that no timeout of the manager has to outlast."""
+"""The duration of a fault that does not need to outlast any of the manager's timeouts."""
 WATCH_S: Final = 6
-"""How long the load goes on after a fault that should change nothing."""
+"""How long the workload continues after a fault that the cluster should tolerate."""
 BLIP_S: Final = (1, 5)
 """The shortest and the longest network interruption that a cluster is expected to tolerate."""
 PROXIES: Final = ("pgbouncer", "haproxy")
@@ -60,7 +60,7 @@ def step(fault: str, on: str, heal: float | str, at_s: float = START_S, **params
 
 
 class FailureCatalog:
-    """The failures of one cluster. A manager's subclass adds its own, and says what its timeouts tolerate.
+    """The failures to test on one cluster. A manager's subclass adds its own, and defines what its timeouts tolerate.
 
     Args:
         spec: The user's cluster.
@@ -70,7 +70,7 @@ class FailureCatalog:
         restarts_postgres: Whether the manager restarts a crashed server instead of failing over.
         recovery_s: How long a node may take to rejoin once its fault is healed.
         own_route: The route through the manager itself, if it has one.
-        loop_s: The period of the manager's loop, if faults can be timed by it; else 0.
+        loop_s: The period of the manager's loop, or 0 if faults cannot be timed relative to that loop.
         move: The action that makes a chosen standby the primary.
     """
 
@@ -92,7 +92,7 @@ class FailureCatalog:
     def _has_route(self, kind: str) -> bool:
         return all(services_of(self.spec, service) for service in ROUTES[kind].services)
 
-    # What a manager overrides
+    # Methods that a manager overrides
 
     def outage_s(self) -> float:
         """Return the longest failover that the manager's settings allow."""
@@ -105,7 +105,7 @@ class FailureCatalog:
         return knob.rule_s(self.spec)[0] if knob else 0
 
     def unseen_loop_s(self) -> float:
-        """Return the period of the manager's health check, if faults cannot be timed by it."""
+        """Return the period of the manager's health check if faults cannot be timed relative to it, or else 0."""
         return 0
 
     def candidates(self) -> list[str]:
@@ -113,19 +113,19 @@ class FailureCatalog:
         return [node.name for node in self.standbys if node.role != "read-only" and node.priority != 0]
 
     def partition_heal(self) -> float | str:
-        """Return how long a primary is cut off: past the failover, so that clients can write to both sides."""
+        """Return how long to partition the primary: beyond the failover, so that clients can write to both sides."""
         return self.failover_s + 3
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield the manager's own failures that can lose writes."""
+        """Yield the manager-specific failures that can lose writes."""
         yield from ()
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield the failures of the manager's own parts that should only affect availability."""
+        """Yield the failures of the manager's own components, which should only affect availability."""
         yield from ()
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the known weaknesses that this cluster's settings have."""
+        """Yield the failures that expose known weaknesses of this cluster's settings."""
         delay_s = self.standby_delay_s()
         if self.mode.waits and not self.mode.is_quorum and self.mode.commit == "remote_apply":
             yield self.weakness(
@@ -139,7 +139,7 @@ class FailureCatalog:
             yield self.reader_blocks_promotion(self.standbys[0].name)
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield what a DBA would expect among the failures, and why it is not."""
+        """Yield the failures that a DBA would expect but that are not tested, each with the reason."""
         if not self.standbys:
             yield UntestedItem(
                 "Network partitions, the loss of a standby, and a switchover", "the cluster has only one node"
@@ -169,7 +169,7 @@ class FailureCatalog:
         """Return whether some standby may be promoted."""
         return bool(self.candidates())
 
-    # The list
+    # The list of failures
 
     def failures(self) -> Iterator[FailureMode]:
         """Yield the failures, the most dangerous first."""
@@ -183,7 +183,7 @@ class FailureCatalog:
 
     def _failures(self) -> Iterator[FailureMode]:
         if not self.can_fail_over():
-            # Nothing can happen while the primary is away, so there is no need to wait for a timeout.
+            # No failover can happen while the primary is down, so there is no need to wait for a timeout.
             power_off = step("host_power_off", "primary", self.failover_s if self.standbys else BRIEF_S)
             yield self.replaced("primary-power-off", "The primary loses power", power_off)
             if self.restarts_postgres:
@@ -209,7 +209,7 @@ class FailureCatalog:
         yield self._blip()
 
     def partition(self) -> FailureMode:
-        """Return the primary cut off from the other members, while clients reach both sides."""
+        """Return a failure that partitions the primary from the other members, while clients reach both sides."""
         return self.replaced(
             "primary-partition",
             "The primary is cut off from the network",
@@ -218,7 +218,10 @@ class FailureCatalog:
         )
 
     def power_off(self) -> FailureMode:
-        """Return the loss of the primary's host. No client is pinned, so its outage is that of the user's route."""
+        """Return a power failure of the primary.
+
+        No client is pinned, so it measures the downtime of the user's route.
+        """
         lost = step("host_power_off", "primary", "after_failover")
         return self.replaced("primary-power-off", "The primary loses power", lost)
 
@@ -230,7 +233,7 @@ class FailureCatalog:
         name, title = "postgres-kill", "PostgreSQL crashes on the primary"
         if not self.restarts_postgres:
             return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
-        # A restart and a failover are both right. The load goes on by itself until writes succeed again.
+        # Both a restart and a failover are correct. The workload continues until writes succeed again.
         watch_s = BRIEF_S if self.loop_s else 3 * BRIEF_S  # a monitor may still fail over after the restart
         return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + watch_s, {})
 
@@ -268,7 +271,10 @@ class FailureCatalog:
         return self.route in (*PROXIES, "pgpool")
 
     def _without_timeouts(self) -> Iterator[FailureMode]:
-        """Yield a client that waits until the proxy closes its connection. A reboot would too, so there is none."""
+        """Yield a failure in which clients have no timeouts, and so wait until the proxy closes their connections.
+
+        The primary stays off, because a reboot would close the connections too.
+        """
         if self._is_behind_proxy() and not self.blocked_commits():
             failure = self.failure(
                 "client-without-timeouts",
@@ -310,7 +316,11 @@ class FailureCatalog:
         return self.survived("dcs-host-power-off", "A host of the DCS loses power", lost, outage_s=4)
 
     def _switchover(self) -> FailureMode:
-        """Return the failure that shows a mistake on any one node: each must lead, be followed and be routed to."""
+        """Return switchovers to each candidate and back.
+
+        This reveals a misconfiguration on any single node, because each must become the primary, be replicated
+        from, and be routed to.
+        """
         moves: list[JsonValue] = [
             {"at": START_S + place * BRIEF_S, "action": self.move, "on": "primary", "params": {"to": name}}
             for place, name in enumerate([*self.candidates(), self.spec.primary().name])
@@ -347,11 +357,11 @@ class FailureCatalog:
         )
 
     def standby_delay_s(self) -> float:
-        """Return for how long a query may block a standby's replay."""
+        """Return how long a query may block a standby's replay."""
         return self._seconds("max_standby_streaming_delay", "30s")
 
     def sender_timeout_s(self) -> float:
-        """Return for how long the primary waits for a silent standby, as far as a drill can follow."""
+        """Return how long the primary waits for an unresponsive standby, capped at what a drill can wait for."""
         return min(self._seconds("wal_sender_timeout", "60s") or math.inf, _STALL_MAX_S)
 
     def _seconds(self, name: str, default: str) -> float:
@@ -364,12 +374,12 @@ class FailureCatalog:
             return 0
 
     def blocked_commits(self) -> str:
-        """Return why commits block while one node is away, or ""."""
+        """Return why commits block while one node is down, or ""."""
         if not self.mode.blocks_without(1):
             return ""
         return "commits block because too few synchronous standbys remain until the failed node returns"
 
-    # Kinds of failure
+    # Constructors for each kind of failure
 
     def replaced(self, name: str, title: str, *steps: Step, pinned: bool = False) -> FailureMode:
         """Return a failure after which another node should be the primary."""
@@ -377,7 +387,7 @@ class FailureCatalog:
         failure = self.failure(
             name, title, list(steps), self._end_s(steps) + 3, checks, pinned=pinned, until="recovered"
         )
-        # Clients that stay with the old primary would be freed by a heal that comes at a fixed time.
+        # Healing at a fixed time would release the clients that are stuck on the old primary.
         outlasts = pinned and len(steps) == 1 and not isinstance(steps[0]["heal"], str)
         return replace(
             failure,
@@ -389,7 +399,7 @@ class FailureCatalog:
     def survived(
         self, name: str, title: str, *steps: Step, pinned: bool = False, outage_s: float | None = None
     ) -> FailureMode:
-        """Return a failure that the primary should survive. An outage above outage_s means that it stepped down."""
+        """Return a failure that the primary should survive. Downtime above ``outage_s`` means that it stepped down."""
         checks: Step = {"leader_changes": 0} | ({} if outage_s is None else {"outage_s": outage_s})
         failure = self.failure(name, title, list(steps), self._end_s(steps) + WATCH_S, checks, pinned=pinned)
         return replace(failure, tolerated=True)
@@ -407,7 +417,11 @@ class FailureCatalog:
         checks: Mapping[str, JsonValue],
         **options: JsonValue,
     ) -> FailureMode:
-        """Return a failure that must lose no write. options: ``pinned``, ``rate``, ``timeouts``, and a drill's keys."""
+        """Return a failure that must not lose any write.
+
+        Args:
+            options: The workload's ``pinned``, ``rate`` and ``timeouts``, and any other keys of a drill.
+        """
         clients: Step = {"follow": CLIENTS, "pinned": options.pop("pinned", False)}
         load: Step = {"clients": clients, "rate": options.pop("rate", RATE_PER_S)}
         if "timeouts" in options:

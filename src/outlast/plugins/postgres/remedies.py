@@ -1,4 +1,4 @@
-"""The changes of settings that ``outlast assess`` tries for a finding on PostgreSQL under any manager."""
+"""The setting changes that ``outlast assess`` tries as remedies for a finding on PostgreSQL under any manager."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class RemedyCatalog:
         self.symptom = symptom
 
     def remedies(self) -> tuple[Remedy, ...]:
-        """Return the candidates that change something and that the cluster accepts, the most likely first."""
+        """Return the remedies that change a setting and are valid for the cluster, the most promising first."""
         candidates = {
             FindingKind.LOST_WRITES: self.for_lost_writes,
             FindingKind.TWO_WRITERS: self.for_two_writers,
@@ -82,7 +82,7 @@ class RemedyCatalog:
                 yield remedy
 
     def advice(self) -> str:
-        """Return what helps where no setting does, or ""."""
+        """Return advice for a finding that no setting can fix, or ""."""
         kind = self.symptom.kind
         if len(self.spec.nodes) == 1:
             return "Add a standby. A single-node cluster cannot fail over."
@@ -120,7 +120,7 @@ class RemedyCatalog:
         return ""
 
     def intended_wait(self) -> str:
-        """Return why commits were meant to wait: the mode is strict, and the primary reached no standby. Else ""."""
+        """Return why blocked commits are intended, if the mode is strict and no standby was reachable, or else ""."""
         timeline = self.symptom.drill.timeline
         is_cut_off = bool(timeline) and all(map(self._cuts_off_standbys, timeline))
         is_blocked = is_cut_off and self.mode.blocks_without(self.mode.standbys)
@@ -140,10 +140,10 @@ class RemedyCatalog:
             and (peers == "nodes" or (kind, peers) == ("replication-only", "all"))
         )
 
-    # What a manager overrides
+    # Methods that a manager overrides
 
     def for_lost_writes(self) -> Iterator[Remedy]:
-        """Yield what makes commits durable, and then what stops a second writer."""
+        """Yield remedies that make commits durable, and then remedies that prevent a second writer."""
         durable = list(self.durability())
         if durable:
             yield together(*durable)
@@ -156,7 +156,7 @@ class RemedyCatalog:
             yield together(*durable, self.more_sync_standbys())
 
     def for_two_writers(self) -> Iterator[Remedy]:
-        """Yield what keeps an old primary from committing: it has no standby, or it is stopped."""
+        """Yield remedies that keep an old primary from committing: synchronous replication, and fencing."""
         waits = list(self.synchronous())
         if waits:
             yield together(*waits)
@@ -164,7 +164,7 @@ class RemedyCatalog:
             yield together(*waits, fence)
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Yield what lets a standby be promoted."""
+        """Yield remedies that allow a standby to be promoted."""
         yield from self.unblocked_replay()
         standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
         if standbys and all(node.priority == 0 for _, node in standbys):
@@ -174,7 +174,7 @@ class RemedyCatalog:
             )
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
-        """Yield what lets a node follow the primary again."""
+        """Yield remedies that allow a node to rejoin as a standby."""
         if (
             self.is_caused_by("slot-invalidated")
             and 0 <= self._amount("max_slot_wal_keep_size", "-1", "MB") < 10 * 2**30
@@ -193,7 +193,7 @@ class RemedyCatalog:
             yield self.log_hints()
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """Yield what shortens the outage: in the route if that was slow, else in the manager."""
+        """Yield remedies that shorten the downtime: in the route if that was slow, or else in the manager."""
         if self.is_caused_by("client-login-refused", "replication-login-refused", "proxy-lacks-server"):
             return
         if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
@@ -208,7 +208,7 @@ class RemedyCatalog:
             yield together(*route)
         timeouts = self.faster_failover() if self._waited_for_timeouts() else ()
         for faster in self.faster_standby_loss() if self.hits_standby() else timeouts:
-            if not any("haproxy.inter" in one.settings for one in route):  # target_s() counts on quick checks
+            if not any("haproxy.inter" in one.settings for one in route):  # target_s() assumes fast checks.
                 yield faster
             if route:
                 yield together(faster, *route)
@@ -226,7 +226,7 @@ class RemedyCatalog:
         )
 
     def _waited_for_timeouts(self) -> bool:
-        """Return whether the manager's timeouts can explain an outage. Shortening them in vain adds only risk."""
+        """Return whether the manager's timeouts can explain an outage. If not, shortening them only adds risk."""
         if self._lasted_until_healed():
             return False
         if not any(self.faults()):
@@ -237,7 +237,7 @@ class RemedyCatalog:
         )
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield what makes the manager wait longer."""
+        """Yield remedies that prevent an unnecessary failover, such as longer timeouts in the manager."""
         yield from self.unblocked_replay()
 
     def fences(self) -> Iterator[Remedy]:
@@ -249,7 +249,7 @@ class RemedyCatalog:
         yield from ()
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Yield what shortens the wait for a synchronous standby that is gone."""
+        """Yield remedies that shorten the wait for a failed synchronous standby."""
         if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
             yield Remedy(
                 {"sync": "quorum"},
@@ -278,10 +278,10 @@ class RemedyCatalog:
         """Return a change of postgresql.conf."""
         return Remedy({f"postgresql.parameters.{name}": value}, cost)
 
-    # What they share
+    # Helpers that the remedies share
 
     def synchronous(self) -> Iterator[Remedy]:
-        """Yield the changes that commits need, all together, to wait for a standby."""
+        """Yield the changes that are needed, in combination, for commits to wait for a standby."""
         if not self.mode.is_synchronous and self.mode.standbys:
             yield self.sync_on()
             yield from self._against_stalls()
@@ -294,14 +294,14 @@ class RemedyCatalog:
             )
 
     def durability(self) -> Iterator[Remedy]:
-        """Yield the changes that commits need, all together, to survive the loss of the primary."""
+        """Yield the changes that are needed, in combination, for commits to survive the loss of the primary."""
         yield from self.synchronous()
         if self.is_caused_by("fsync-off"):
             cost = "Each commit waits for a disk flush."
             yield self.parameter("fsync", "on", cost) if self.spec.fsync else Remedy({"fsync": True}, cost)
 
     def _against_stalls(self) -> Iterator[Remedy]:
-        """Yield what keeps the wait for one synchronous standby, which a remedy introduces, within the RTO."""
+        """Yield a timeout that keeps the wait for a newly introduced synchronous standby within the RTO."""
         timeout_s = self._amount("wal_sender_timeout", "60s", "ms") / 1000 or math.inf
         if self.symptom.rto_s and timeout_s > 0.8 * self.symptom.rto_s:
             yield from self._sender_timeout()
@@ -322,7 +322,7 @@ class RemedyCatalog:
                 yield self.parameter("wal_sender_timeout", f"{timeout_s}s", cost)
 
     def unblocked_replay(self) -> Iterator[Remedy]:
-        """Yield what ends a query that holds up a standby's replay."""
+        """Yield a remedy that cancels a query that blocks a standby's replay."""
         if self.is_caused_by("replay-blocked") or self.hits("recovery_conflict"):
             cost = "A query on a standby is cancelled once it has blocked replay for 3 s."
             if not 0 <= self._amount("max_standby_streaming_delay", "30s", "ms") <= 3000:
@@ -334,7 +334,7 @@ class RemedyCatalog:
         )
 
     def _amount(self, name: str, default: str, unit: str) -> float:
-        """Return a parameter in bytes or milliseconds. unit: that of a bare number."""
+        """Return a parameter in bytes or milliseconds. ``unit`` applies if the value has none."""
         value = self.mode.parameters.get(name, default)
         amount = _meaning(value + unit if value[-1:].isdigit() else value)
         return amount if isinstance(amount, float) else math.inf
@@ -353,7 +353,7 @@ class RemedyCatalog:
         )
 
     def faster_route(self) -> Iterator[Remedy]:
-        """Yield the changes, all together, with which the proxies follow a new primary at once."""
+        """Yield the changes that, in combination, make the proxies switch to a new primary promptly."""
         if not self._is_proxied():
             return
         haproxy = HAPROXY_SECTION.of(self.spec)
@@ -372,7 +372,11 @@ class RemedyCatalog:
             yield Remedy({"pgbouncer.server_login_retry": 1}, cost)
 
     def _is_proxied(self) -> bool:
-        """Files that run as written have a route of their own, so their translation tells."""
+        """Return whether the drill's clients connect through HAProxy or PgBouncer.
+
+        When the user's files run as written, the drill's route is ``entry``, so the imported spec's
+        ``client_route`` decides.
+        """
         route = self.symptom.drill.route
         return (self.spec.client_route if route == "entry" else route) in PROXIES
 
@@ -383,7 +387,7 @@ class RemedyCatalog:
         is_proxied = self._is_proxied()
         return self.symptom.rto_s - (min(1.0, rise_s(HAPROXY_SECTION.of(self.spec))) if is_proxied else 0)
 
-    # What happened
+    # Queries about the drill and its result
 
     def is_caused_by(self, *prefixes: str) -> bool:
         """Return whether the report names a cause whose rule in ``causes.yaml`` starts with one of these."""
@@ -394,7 +398,7 @@ class RemedyCatalog:
         return (entry for entry in self.symptom.drill.timeline if entry.fault)
 
     def hits(self, fault: str, on: str = "") -> bool:
-        """Return whether the drill has a fault whose name and target start like this."""
+        """Return whether the drill has a fault whose name starts with ``fault`` and whose target starts with ``on``."""
         return any(str(one.fault).startswith(fault) and str(one.on).startswith(on) for one in self.faults())
 
     def hits_standby(self) -> bool:
@@ -404,5 +408,5 @@ class RemedyCatalog:
         return bool(targets) and targets <= standbys
 
     def longest_fault_s(self) -> float:
-        """Return the length of the drill's longest fault that has one."""
+        """Return the longest duration among the drill's faults that heal after a fixed time, or 0."""
         return max((entry.heal for entry in self.faults() if not isinstance(entry.heal, str)), default=0)

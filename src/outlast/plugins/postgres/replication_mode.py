@@ -1,4 +1,4 @@
-"""How a cluster's commits wait for its standbys, whichever keys of its cluster file say so."""
+"""Describes how a cluster's commits wait for its standbys, independently of the settings that configure this."""
 
 from __future__ import annotations
 

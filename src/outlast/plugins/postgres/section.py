@@ -1,4 +1,4 @@
-"""The keys of a cluster file that every system with PostgreSQL servers shares of such a system."""
+"""The sections of a cluster file that all systems with PostgreSQL servers share."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Dataset = Literal["healthcare", "shop", "ha-test"]
 
 @settings_class
 class PostgresqlSpec:
-    """Settings of every PostgreSQL server. pg_hba: lines that come before our own."""
+    """The settings of every PostgreSQL server. The ``pg_hba`` rules come before those that Outlast generates."""
 
     parameters: ProgramSettings = Field(
         default_factory=dict, description="postgresql.conf parameters, by name"

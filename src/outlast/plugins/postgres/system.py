@@ -1,4 +1,4 @@
-"""What all systems of PostgreSQL servers share: builds, datasets, backups, WAL disks and the reset of a lab."""
+"""The base class of all PostgreSQL systems. It handles builds, datasets, backups, WAL disks and resetting a lab."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from outlast.plugins.postgres.remedies import RemedyCatalog
 
 ProgramDefaults = dict[tuple[str, ...], tuple[str | int | bool, str]]
-"""By key of the cluster file, a real program's default and a phrase that says whose it is."""
+"""Maps a key in the cluster file to the real program's default, and to a phrase such as "PostgreSQL's default"."""
 
 
 class PostgresSystem(System[ClusterT]):
@@ -110,7 +110,7 @@ class PostgresSystem(System[ClusterT]):
 
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Create the backup repository and load the dataset."""
-        lab_build(cluster.lab)  # noted now, so that psql starts quickly
+        lab_build(cluster.lab)  # Cache it now, so that psql starts quickly.
         await backup.prepare_archive(cluster)
         await load_dataset(cluster, progress)
 
@@ -136,12 +136,12 @@ class PostgresSystem(System[ClusterT]):
         }
 
     def reuse_obstacle(self, spec: ClusterSpec) -> str | None:
-        """Everything but a backup repository can be reset."""
+        """Return why the lab cannot be reset for reuse, or None. Only a backup repository prevents that."""
         return "a cluster's backups and WAL archive cannot be reset" if spec.backup else None
 
     async def take_baseline(self, cluster: ClusterT) -> ClusterState:
         """Return the objects, contents and settings that the servers have now."""
-        from outlast.plugins.postgres.servers.baseline import take_baseline  # here: only a kept lab needs it
+        from outlast.plugins.postgres.servers.baseline import take_baseline  # Only a reused lab needs it.
 
         return await take_baseline(cluster)
 
@@ -150,15 +150,15 @@ class PostgresSystem(System[ClusterT]):
         return tuple(self.failure_catalog(spec, self.replication_mode(spec)).failures())
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Return what this cluster's shape rules out, and what no assessment covers."""
+        """Return the failures that this cluster's topology rules out, and those that no assessment covers."""
         return tuple(self.failure_catalog(spec, self.replication_mode(spec)).untested())
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the changes that the cluster accepts, the most likely first."""
+        """Return the setting changes that are valid for the cluster, the most promising first."""
         return self.remedy_catalog(spec, self.replication_mode(spec), symptom).remedies()
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Return what helps outside the cluster's settings."""
+        """Return advice that goes beyond the cluster's settings."""
         return self.remedy_catalog(spec, self.replication_mode(spec), symptom).advice()
 
     def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
@@ -170,13 +170,13 @@ class PostgresSystem(System[ClusterT]):
         return postgres_of(spec)
 
     def log_rules(self) -> list[Path]:
-        """Try the proxies' rules before the manager's, and PostgreSQL's last."""
+        """Return the files of log rules in the order to try them: the proxies', the manager's, then PostgreSQL's."""
         here = Path(__file__).parent
         return [here / "routes/causes.yaml", *super().log_rules(), here / "servers/causes.yaml"]
 
     def rendered_settings(self, spec: ClusterSpec) -> Sequence[RenderedSettings]:
         """Return the settings of the manager, its servers and pgBackRest."""
-        from outlast.plugins.postgres.servers.defaults import rendered_backup  # here: only a run needs it
+        from outlast.plugins.postgres.servers.defaults import rendered_backup  # Only a run needs it.
 
         major = int(re.split(r"\D", self.installed_versions(spec).get(RAN, "0"))[0])
         return [*self.rendered_programs(spec, major), *([rendered_backup(spec)] if spec.backup else [])]
@@ -186,7 +186,7 @@ class PostgresSystem(System[ClusterT]):
         return ()
 
     def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
-        """Return the version of PostgreSQL, which stands if no primary is left to ask."""
+        """Return the installed PostgreSQL version, which is reported if no primary can be queried."""
         try:
             return {RAN: self.postgres(spec).version}
         except UnavailableError:

@@ -1,4 +1,4 @@
-"""What drills are expected to find on PostgreSQL servers under any manager. See docs/concepts/track-record.md."""
+"""The known weaknesses that drills find in PostgreSQL under any manager. See docs/concepts/track-record.md."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 from outlast.systems.weaknesses import Expected, Weakness
 
 LONG_FORK: Final = ("long-fork", "G-nonadjacent", "G-nonadjacent-realtime", "G-single-realtime")
-"""What a long fork is called by the checkers that see it."""
+"""The anomaly names under which the checkers report a long fork."""
 
 SERVER_WEAKNESSES: Final = (
     Weakness(
