@@ -1,8 +1,8 @@
 """A worker whose operations are transactions. BEGIN, each step and COMMIT take one round trip each.
 
     BEGIN ──▶ step 1 … step n ──▶ COMMIT ──▶ acknowledged
-                 │                  └── connection lost: unknown
-                 └── rejected or connection lost: definitely failed ──▶ ROLLBACK
+                   │                  └── connection lost: unknown
+                   └── rejected or connection lost: definitely failed ──▶ ROLLBACK
 
 The end of the reply to COMMIT is the acknowledgement. No server can commit before COMMIT is sent, so any
 earlier error is a definite failure. After that, the rules in ``outcome`` apply. ``SqlWorker`` handles
