@@ -1,7 +1,9 @@
-"""Citus: a Patroni cluster for each group, all in one etcd. Source: Patroni documentation, "Citus support".
+"""Checks for Citus, where each group is a Patroni cluster and all groups share one etcd.
 
-A lab comes up as one cluster. Each check empties its nodes and has Patroni bootstrap the groups on them, so Outlast's
-own view of the cluster, with its one primary, says nothing from then on.
+A lab starts as a single cluster. Each check erases its nodes and lets Patroni bootstrap the groups on them.
+From then on, Outlast's own view of the cluster, which assumes one primary, is meaningless.
+
+Source: Patroni documentation, "Citus support".
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ _UPDATING: Final = (
 
 
 async def _form_groups(script: PatroniScript) -> None:
-    """Make the groups, and wait until the coordinator knows all nodes of the first two."""
+    """Bootstrap the groups, and wait until the coordinator has registered all nodes of groups 0 and 1."""
     cluster = script.cluster
     nodes = [node.name for node in cluster.spec.nodes]
     await asyncio.gather(*map(cluster.stop_node, nodes))
@@ -58,7 +60,7 @@ async def _form_groups(script: PatroniScript) -> None:
 
 
 async def _is_registered(script: PatroniScript, primary: str, *standbys: str, known_to: str) -> None:
-    """Wait until pg_dist_node on a node lists just these for their group."""
+    """Wait until pg_dist_node on ``known_to`` lists exactly this primary and these standbys for their group."""
     group, address = GROUP[primary], script.cluster.address
     await script.answers(
         f"pg_dist_node on {known_to} lists {primary} as the primary of group {group}, with "
@@ -71,7 +73,7 @@ async def _is_registered(script: PatroniScript, primary: str, *standbys: str, kn
 
 
 async def _group_is(script: PatroniScript, primary: str, standby: str, *, known_to: str) -> None:
-    """Wait until one node leads its group, the other is its synchronous standby, and a third knows that."""
+    """Wait until ``standby`` is the synchronous standby of ``primary``, and ``known_to`` has registered both."""
     cluster = script.cluster
 
     async def synchronous() -> object:
@@ -85,7 +87,10 @@ async def _group_is(script: PatroniScript, primary: str, standby: str, *, known_
 
 @contextlib.asynccontextmanager
 async def _inserting(script: PatroniScript) -> AsyncIterator[None]:
-    """Insert into a distributed table over one connection to the coordinator. No statement may fail, no row be lost."""
+    """Insert into a distributed table over one connection to the coordinator while the block runs.
+
+    No statement may fail, and no row may be lost.
+    """
     cluster, over, patience_s = script.cluster, asyncio.Event(), scaled(toolkit.WHOLE_TIMEOUT_S)
 
     async def insert(connection: Connection) -> int:
@@ -157,7 +162,7 @@ async def _citus_lost_worker(script: PatroniScript) -> None:
 
 
 _WITH_CITUS: Final = ("sync=on", "postgresql.parameters.shared_preload_libraries=citus")
-"""With the library asked for, a PostgreSQL that lacks it is refused before there is a lab."""
+"""Preloading citus makes Outlast reject a PostgreSQL build without it before a lab is created."""
 
 CHECKS: Final = (
     check(_citus_coordinator, "nodes=4", *_WITH_CITUS, needs=[CITUS_SECONDARIES]),

@@ -1,4 +1,4 @@
-"""Where a node gets its data from. Source: Patroni documentation, "Replica imaging and bootstrap"."""
+"""Checks of how nodes are cloned and restored. Source: Patroni documentation, "Replica imaging and bootstrap"."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Who leads after a crash, without etcd, in a pause, and on a schedule. Source: Patroni documentation."""
+"""Checks of leadership after a crash, without etcd, in pause mode and on a schedule.
+
+Source: Patroni documentation.
+"""
 
 from __future__ import annotations
 

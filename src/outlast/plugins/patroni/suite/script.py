@@ -1,4 +1,4 @@
-"""The steps that checks of Patroni are written in. Each adds a finding, or ends the check."""
+"""The steps from which the Patroni checks are built. A step that fails raises an error, which ends the check."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ from outlast.plugins.postgres.suites import queries
 from outlast.systems.wait import wait_for
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
-"""A is the first primary."""
+"""The node names. A is the initial primary."""
 TABLE: Final = "outlast_suite_patroni"
 LOOPS: Final = 5
-"""What Patroni has not done in so many rounds of its loop, it is taken not to do."""
+"""If Patroni has not acted within this many HA cycles, a check assumes that it never will."""
 LOOK_EVERY_S: Final = 0.3
 
 
 class PatroniScript:
-    """A cluster, and what has been seen of it. Every step raises ClusterError when it does not hold in time."""
+    """Runs steps on a cluster and collects the findings. A step raises ClusterError if it does not pass in time."""
 
     def __init__(self, stage: Stage, cluster: PatroniCluster) -> None:
         self.stage, self.cluster = stage, cluster
@@ -40,7 +40,7 @@ class PatroniScript:
         self._rows = 0
 
     async def sees(self, claim: str, look: Callable[[], Awaitable[object]], wanted: object) -> None:
-        """Wait until look returns what is wanted, for up to two leases."""
+        """Poll ``look`` for up to twice the ttl until it returns ``wanted``, then record ``claim`` as a finding."""
 
         async def unmet() -> str:
             try:
@@ -53,7 +53,7 @@ class PatroniScript:
         self.findings.append(expect(f"step_{len(self.findings) + 1}", True, claim))
 
     async def sql(self, node: str, query: str) -> list[object]:
-        """Return the first column of what a node answers to the superuser."""
+        """Run a query on a node as the superuser, and return the first column."""
         return [row[0] for row in await queries.ask_above(self.stage, node, query)]
 
     async def answers(self, claim: str, node: str, query: str, *values: object) -> None:
@@ -61,7 +61,10 @@ class PatroniScript:
         await self.sees(claim, lambda: self.sql(node, query), list(values))
 
     async def leads(self, node: str | None, *, for_s: float = 0.0) -> None:
-        """Wait until only this node takes writes, or none does; then it must stay so for some time."""
+        """Wait until ``node`` is the only writable node, then check that it stays so for ``for_s``.
+
+        If ``node`` is None, no node may be writable.
+        """
         claim, wanted = f"{node or 'no node'} accepts writes", [node] if node else []
         await self.sees(claim, lambda: queries.writable_nodes(self.stage), wanted)
         deadline = scaled_deadline_ns(for_s)
@@ -73,17 +76,17 @@ class PatroniScript:
                 )
 
     async def keeps_leading(self, node: str | None) -> None:
-        """The same for several rounds of Patroni's loop."""
+        """Like ``leads``, and check that the state holds for ``LOOPS`` HA cycles."""
         await self.leads(node, for_s=LOOPS * timing(self.cluster.spec).loop_wait)
 
     async def is_not_promoted(self, node: str) -> None:
-        """Wait until a standby runs and the lease is free; it must leave the lease alone."""
+        """Wait until the leader key is free and a node runs as a standby, then check that no node is promoted."""
         await self.sees("no node holds the leader key", self.cluster.leader_record, None)
         await self.answers(f"{node} is a standby", node, IS_STANDBY, True)
         await self.keeps_leading(None)
 
     async def waits_for(self, primary: str, *standbys: str, kind: str = "sync") -> None:
-        """Wait until just these standbys are synchronous, to PostgreSQL and in etcd."""
+        """Wait until exactly these standbys are synchronous, both in pg_stat_replication and in etcd."""
         query = f"SELECT application_name FROM pg_stat_replication WHERE sync_state = '{kind}' ORDER BY 1"
 
         async def both() -> tuple[object, object]:
@@ -93,14 +96,14 @@ class PatroniScript:
         await self.sees(claim, both, (list(standbys), ",".join(standbys)))
 
     async def replicates(self, primary: str, *standbys: str) -> None:
-        """Commit a row, and wait until these nodes hold all that were committed so."""
+        """Commit a row on ``primary``, and wait until all these nodes have every row that this method has written."""
         self._rows += 1
         await self.write(primary, f"CREATE TABLE IF NOT EXISTS {TABLE} (id int)")
         await self.write(primary, f"INSERT INTO {TABLE} VALUES ({self._rows})")
         await self.have_all_rows(primary, *standbys)
 
     async def have_all_rows(self, *nodes: str) -> None:
-        """Wait until nodes hold the rows of ``replicates``, and no others."""
+        """Wait until the nodes have exactly the rows that ``replicates`` has written."""
         for node in nodes:
             ids = range(1, self._rows + 1)
             await self.answers(f"{node} has every row", node, f"SELECT id FROM {TABLE} ORDER BY 1", *ids)
@@ -110,7 +113,7 @@ class PatroniScript:
         await queries.write(self.stage, node, (statement, ()))
 
     async def logs(self, node: str, words: str, log: str = "patroni") -> None:
-        """Wait until some words are in one of a node's logs."""
+        """Wait until the given text appears in one of a node's logs."""
 
         async def found() -> bool:
             return words in self.cluster.log_files(node)[log].read_text(errors="replace")
@@ -118,7 +121,7 @@ class PatroniScript:
         await self.sees(f"{node} logs: {words}", found, True)
 
     async def post(self, node: str, path: str, body: object, status: int) -> None:
-        """Send one request to a node's Patroni, which must answer with a status."""
+        """Send a POST request to a node's Patroni, and check the response's status."""
         answer = await self.cluster.rest(node, "POST", path, body, timeout_s=toolkit.WHOLE_TIMEOUT_S)
         if answer.status != status:
             raise ClusterError(
@@ -126,7 +129,7 @@ class PatroniScript:
             )
 
     async def edit_file(self, node: str, change: Mapping[str, object]) -> None:
-        """Merge settings into a node's own file, for the next start of its Patroni."""
+        """Merge settings into a node's patroni.yml. They apply from the next start of its Patroni."""
         host = self.cluster.lab.hosts[node]
         document = merge(json.loads(await host.get(MEMBER_FILE)), change)
         await host.put(MEMBER_FILE, json.dumps(document).encode())
@@ -140,7 +143,7 @@ class PatroniScript:
 
 
 def tagged(second: str, third: str) -> str:
-    """Return the setting for three nodes whose standbys have tags."""
+    """Return the ``nodes`` setting for three nodes, with the given tags on the second and the third."""
     return f"nodes=[{A}, {{name: {B}, tags: {{{second}}}}}, {{name: {C}, tags: {{{third}}}}}]"
 
 
@@ -151,9 +154,9 @@ ONLY_B_SYNC: Final = tagged("", "nosync: true")
 def check(
     steps: Callable[[PatroniScript], Awaitable[None]], *settings: str, needs: Sequence[PatroniFeature] = ()
 ) -> SuiteCheck:
-    """Return a check with the name and docstring of its steps, on a cluster of its own.
+    """Build a check that runs ``steps`` on a fresh cluster, and takes its name and title from that function.
 
-    It is skipped on a Patroni that lacks what it needs, or what its settings ask for.
+    The check is skipped if Patroni lacks a feature in ``needs``, or one that ``settings`` require.
     """
 
     def require_patroni(spec: ClusterSpec) -> None:

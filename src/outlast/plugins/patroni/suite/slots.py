@@ -1,4 +1,7 @@
-"""Replication slots across changes of the primary. Source: Patroni documentation, "Dynamic Configuration Settings"."""
+"""Checks of replication slots across switchovers.
+
+Source: Patroni documentation, "Dynamic Configuration Settings".
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _POSITION: Final = "coalesce(confirmed_flush_lsn, restart_lsn)"
 
 
 async def has_slots(script: PatroniScript, node: str, *names: str) -> None:
-    """Wait until a node has just these slots, apart from those of the members."""
+    """Wait until a node has exactly these slots, not counting member slots and temporary slots."""
     query = "SELECT slot_name FROM pg_replication_slots WHERE slot_name !~ '^pg_node' AND NOT temporary ORDER BY 1"
     await script.answers(
         f"replication slots on {node}: {', '.join(names) or 'none'}", node, query, *sorted(names)
@@ -69,7 +72,7 @@ async def _ignored_slots(script: PatroniScript) -> None:
     """Patroni drops unknown replication slots unless they are listed in ignore_slots."""
     for name in ("kept", "stray"):
         await script.sql(A, f"SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')")
-    for primary in (B, A):  # it reads the list of slots anew only when its role changes
+    for primary in (B, A):  # Patroni rereads the slots only when its role changes
         await script.cluster.switchover(primary)
         await toolkit.whole(script.stage)
         await has_slots(script, A, "kept")

@@ -1,4 +1,4 @@
-"""Whom commits wait for. Source: Patroni documentation, "Replication modes"."""
+"""Checks of synchronous replication and quorum commit. Source: Patroni documentation, "Replication modes"."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ async def _nosync(script: PatroniScript) -> None:
 
 
 async def _commit_waits_for_a(script: PatroniScript, kind: str = "sync") -> None:
-    """See that B, the primary, acknowledges nothing until A, which is stopped, is back."""
+    """Check that B, the primary, acknowledges no commit until the stopped node A is running again."""
     commit = asyncio.create_task(
         script.sql(
             B,
@@ -136,7 +136,7 @@ async def _strict_quorum(script: PatroniScript) -> None:
 _STRICT_QUORUM: Final = (
     "sync=quorum",
     "patroni.synchronous_mode_strict=true",
-    tagged("", "nosync: true, nofailover: true"),  # a node without a vote may still win those of the others
+    tagged("", "nosync: true, nofailover: true"),  # a node outside the quorum can still win the others' votes
 )
 
 CHECKS: Final = (

@@ -1,4 +1,7 @@
-"""A primary whose Patroni hangs. Source: Patroni documentation, "Watchdog support" and primary_race_backoff."""
+"""Checks of a primary whose Patroni hangs.
+
+Source: Patroni documentation, "Watchdog support" and primary_race_backoff.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +68,7 @@ async def _race_backoff(script: PatroniScript) -> None:
     await script.kill(A, "patroni", number=signal.SIGSTOP)
     await script.sees(f"{B} is promoted while {A} is still writing", is_promoted, [True])
     took_s = round(seconds_between(frozen_ns, now_ns()), 1)
-    least_s = timing(script.cluster.spec).ttl + BACKOFF_S / 2  # the lease was renewed up to a loop earlier
+    least_s = timing(script.cluster.spec).ttl + BACKOFF_S / 2  # the lease was renewed up to loop_wait earlier
     script.findings.append(
         toolkit.within_limit("postponed_s", took_s, least_s, "until the promotion", at_least=True, unit=" s")
     )
