@@ -1,1 +1,4 @@
-"""Patroni in virtual time: its own code (``adapter``) on a model of PostgreSQL, etcd and the network (``model``)."""
+"""Simulates Patroni in virtual time.
+
+``adapter`` runs Patroni's own code against ``model``, which models PostgreSQL, etcd and the network.
+"""

@@ -22,11 +22,13 @@ from outlast.workloads.config import CLIENT_HOST
 
 
 class VirtualCluster:
-    """The model and a Patroni on each node.
+    """The model, with a Patroni on each node.
+
+    The real faults select their targets through ``dcs_leader``, ``view``, ``spec`` and ``lab``, so this class
+    provides them too.
 
     Attributes:
-        powered_off: The hosts that are off.
-        dcs_leader: With ``view``, ``spec`` and ``lab``, what the real faults ask of a cluster to aim.
+        powered_off: The hosts that are powered off.
     """
 
     def __init__(
@@ -46,11 +48,11 @@ class VirtualCluster:
 
     @property
     def as_real(self) -> Cluster:
-        """Itself, for the functions of real faults that only choose hosts and rules."""
+        """This object typed as a ``Cluster``, for the functions of real faults that only select hosts and rules."""
         return cast("Cluster", self)
 
     def processes(self, host: str) -> dict[str, VirtualProcess]:
-        """Return a host's processes by the names that faults use, dead ones too."""
+        """Return a host's processes, including dead ones, by the names that faults use."""
         if host in self.daemons:
             daemon = self.daemons[host]
             postgres = self.world.servers[host].process
@@ -58,7 +60,7 @@ class VirtualCluster:
         return {"etcd": self.world.etcd.members[host]}
 
     def bring_back(self, host: str) -> None:
-        """Power a host on, and start its Patroni or etcd unless that is there."""
+        """Power a host on, and start its Patroni or etcd unless it is already alive."""
         world, clock = self.world, self.context.clock
         if host in self.powered_off:
             self.powered_off.remove(host)
@@ -71,25 +73,23 @@ class VirtualCluster:
         world.refresh()
 
     def targets(self, target: str, rng: random.Random) -> tuple[str, ...]:
-        """Return the hosts that a target means now, or none."""
+        """Return the hosts that a target currently resolves to, which may be none."""
         with contextlib.suppress(ClusterError):
             try:
-                resolve(target, self.as_real, rng).send(None)  # it never has to wait here
+                resolve(target, self.as_real, rng).send(None)  # the coroutine never suspends here
             except StopIteration as resolved:
                 return tuple(resolved.value)
         return ()
 
     async def leader_record(self) -> str | None:
-        """Return who holds the leader key."""
         return self.world.key("leader")
 
     async def dcs_leader(self) -> str | None:
-        """Return the etcd member that leads."""
+        """Return the etcd leader, or None while etcd is unavailable."""
         etcd = self.world.etcd
         return etcd.leader.host if etcd.leader and etcd.serving else None
 
     async def view(self) -> ClusterView:
-        """Return the primary and the nodes."""
         primary = self.world.primary()
         return ClusterView(False, primary.name if primary else None, self.nodes())
 
@@ -120,7 +120,7 @@ class VirtualCluster:
         return self.daemons[node].process.is_running and self.daemons[node].api is not None
 
     def sync_standbys(self) -> str:
-        """Return the synchronous standbys as etcd names them."""
+        """Return the comma-separated synchronous standbys recorded in etcd."""
         return json.loads(self.world.key("sync") or "{}").get("sync_standby") or ""
 
     def strays(self) -> tuple[str, ...]:
@@ -140,7 +140,7 @@ class VirtualCluster:
         )
 
     def is_settled(self) -> bool:
-        """Return whether it is healthy, and each Patroni has found nothing to do since the last change."""
+        """Return whether the cluster is healthy and every Patroni has had an idle HA cycle since the last change."""
         world = self.world
         running = [daemon for daemon in self.daemons.values() if daemon.process.is_running]
         if not all(daemon.idle_at >= world.changed_at for daemon in running):

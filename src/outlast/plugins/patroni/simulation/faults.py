@@ -33,10 +33,10 @@ DCS_PROCESSES: Final = {"server": "etcd", "etcd": "etcd"}
 
 @dataclass(frozen=True, slots=True)
 class AimedFault:
-    """A step of a drill whose targets are known. Each method injects one fault and returns what undoes it.
+    """A drill step with resolved targets. Each method injects one fault and returns a function that heals it.
 
-    They raise HostError where a real drill records that the fault did not take effect. Healing also starts what
-    belongs on the targets, which is the caller's job.
+    The methods raise HostError where a real drill would record that the fault did not take effect. After
+    healing, the caller must restart the targets' processes.
     """
 
     cluster: VirtualCluster
@@ -45,7 +45,7 @@ class AimedFault:
     rng: random.Random
 
     def host_power_off(self) -> Heal:
-        """Pull the cable, then end every process."""
+        """Disconnect the hosts from the network, then kill all of their processes."""
         for host in self.targets:
             self.cluster.powered_off.add(host)
             self.cluster.world.network.unplugged.add(host)
@@ -54,7 +54,7 @@ class AimedFault:
         return nothing
 
     def host_frozen(self) -> Heal:
-        """Pull the cable and pause every process."""
+        """Disconnect the hosts from the network and pause all of their processes."""
         cluster, unplugged = self.cluster, self.cluster.world.network.unplugged
         if off := sorted(cluster.powered_off.intersection(self.targets)):
             raise HostError(f"cannot freeze {off[0]}: the host is powered off")
@@ -121,7 +121,7 @@ class AimedFault:
         return lambda: partitions.remove(rules)
 
     def switchover(self) -> Heal:
-        """Ask the leader's REST API to hand over."""
+        """Request a switchover through the leader's REST API."""
         cluster, leader = self.cluster, self._leader()
         if leader is None or leader == self.params["to"]:
             raise HostError(
@@ -138,7 +138,7 @@ class AimedFault:
         return nothing
 
     def failover(self) -> Heal:
-        """Have a standby promoted, by default a synchronous one that has replayed most."""
+        """Request a failover. The default candidate is the standby with the highest LSN, synchronous ones first."""
         leader, candidate = self._leader(), self.params["to"]
         if candidate is None:
             standbys = [node for node in self.cluster.nodes() if node.role is Role.STANDBY and node.healthy]

@@ -1,4 +1,4 @@
-"""From a cluster's spec to the inputs of the simulation: the Patroni to load, and the settings that a lab would get."""
+"""Derives the simulation's inputs from a cluster spec: the Patroni to load, and the settings that a lab would use."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def patroni_source(spec: ClusterSpec) -> tuple[Path, str]:
 
 
 def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
-    """Return a node's effective configuration: the file that a lab writes, over the dynamic configuration."""
+    """Return a node's effective configuration: its local file merged over the dynamic configuration."""
     no_secrets = Credentials(defaultdict(str), Path())
     own: dict[str, Any] = settings.node_document(spec, node, Path(), no_secrets, Path())
     dynamic = settings.dynamic_document(spec, settings.timing(spec))
@@ -54,7 +54,7 @@ def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
         "scope": own["scope"],
         "retry_timeout": config["retry_timeout"],
     }
-    for script in ("callbacks", "pre_promote", "before_stop"):  # limits.warnings names them
+    for script in ("callbacks", "pre_promote", "before_stop"):  # limits.warnings reports these
         config["postgresql"].pop(script, None)
     config["restapi"] = {"connect_address": f"{node.address}:{settings.REST_PORT}"}
     config["postgresql"] |= {"connect_address": f"{node.address}:5432", "data_dir": "data", "bin_name": {}}
@@ -64,12 +64,12 @@ def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
 
 
 def can_rewind(spec: ClusterSpec) -> bool:
-    """Return whether the servers meet pg_rewind's condition."""
+    """Return whether pg_rewind can run, which requires data checksums or wal_log_hints."""
     return spec.checksums or server_parameters(spec)["wal_log_hints"].lower() not in _OFF
 
 
 def first_model(spec: ClusterSpec) -> ClusterModel:
-    """Return the cluster as a lab hands it to Patroni: all standbys stream from the primary."""
+    """Return the initial state, as a lab hands it to Patroni: all standbys stream from the primary."""
     primary, site = spec.primary().name, sites(spec)[0]
     parameters = {node.name: server_parameters(settings.as_run_on(spec, node)) for node in spec.nodes}
     dynamic = settings.dynamic_document(spec, settings.timing(spec))
@@ -98,7 +98,7 @@ def first_model(spec: ClusterSpec) -> ClusterModel:
 
 
 def _seconds(setting: str) -> float:
-    """Return a PostgreSQL duration whose unit is milliseconds. 0 turns a timeout off."""
+    """Convert a PostgreSQL duration, by default in milliseconds, to seconds. 0 (disabled) becomes a year."""
     written = re.fullmatch(r"\s*([\d.]+)\s*(us|ms|s|min|h|d|)\s*", setting)
     if written is None:
         raise UnavailableError(f"the simulation cannot parse the duration {setting!r}")

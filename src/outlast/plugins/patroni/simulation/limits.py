@@ -1,4 +1,4 @@
-"""What the simulation models, what it leaves out, and what it therefore refuses or warns of."""
+"""The limits of the simulation: what it does not model, and which settings it therefore rejects or warns about."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ _FAULTS: Final = (
     "restart",
 )
 _CLOSED_LOOP_PER_S: Final = 300.0
-"""The writes of one client without a rate."""
+"""The assumed write rate of one client when the workload sets no rate."""
 
 _SCRIPTS: Final = "scripts are not run and are assumed to succeed immediately"
 _SLOTS: Final = "replication slots are not modelled, and WAL is never removed"
@@ -80,7 +80,7 @@ _PARAMETER_LIMITS: Final = {
 
 
 def obstacle(spec: ClusterSpec) -> str | None:
-    """Return why the model cannot stand for a cluster at all."""
+    """Return why a cluster cannot be simulated at all, or None."""
     if spec.standby_cluster or PATRONI.of(spec).get("standby_cluster"):
         return "standby clusters are not simulated"
     if PATRONI.of(spec).get("citus"):
@@ -91,7 +91,7 @@ def obstacle(spec: ClusterSpec) -> str | None:
 
 
 def warnings(spec: ClusterSpec) -> tuple[str, ...]:
-    """Return the settings that depend on something that is not modelled."""
+    """Return a warning for each setting that depends on something that is not modelled."""
     return tuple(dict.fromkeys(f"{setting}: in the simulation, {why}" for setting, why in _unmodelled(spec)))
 
 
@@ -154,7 +154,7 @@ def usual_faults(spec: ClusterSpec) -> tuple[TimelineEntry, ...]:
 
 
 def checked_plan(drill: DrillSpec, spec: ClusterSpec) -> tuple[PlannedInjection, ...]:
-    """Return a drill's steps. Raises ConfigError for what is not modelled, or what a real drill would refuse."""
+    """Return a drill's steps. Raises ConfigError if one is not modelled, or a real drill would reject it."""
     check_targets(drill, spec)
     if drill.fast_forward:
         raise _refusal(
@@ -183,7 +183,7 @@ def checked_plan(drill: DrillSpec, spec: ClusterSpec) -> tuple[PlannedInjection,
 
 
 def _kinds_of(target: str, spec: ClusterSpec) -> set[str]:
-    """Return the kinds of host that a target may mean: node, dcs, client or other."""
+    """Return the kinds of host that a target can resolve to: node, dcs, client or other."""
     if target.startswith((ZONE, LINK)):
         return {
             kind for host in spec.zones[zones_of(target, spec.zones)[0]] for kind in _kinds_of(host, spec)

@@ -1,4 +1,10 @@
-"""Lost writes, two writers and the outage, defined as the checkers of a real run define them."""
+"""Computes data loss, split brain and downtime of a simulated run, with the same definitions as the checkers.
+
+The input is the list of acknowledged ``Writes`` ranges. A write survives if its WAL position is in the
+history of the final primary. Downtime is the longest gap between surviving writes. Split brain time is the
+union of the periods with two writers. For a fixed number of timelines, the cost is linear in the number of
+ranges.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +17,10 @@ from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
 
 
 def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[int]:
-    """Return how many of each range the final read finds. Without a primary there is none, and all count."""
+    """Return how many writes of each range the final primary has.
+
+    Without a primary there is no final read, so all writes count as surviving.
+    """
     if primary is None:
         return [writes.size for writes in acked]
     kept = {branch: min(limit, primary.inserted) for branch, limit in primary.branch.lineage()}
@@ -22,7 +31,7 @@ def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[in
 
 
 def outage_s(acked: Sequence[Writes], survivors: Sequence[int], begin: float, end: float) -> float:
-    """Return the longest time in which the clients that follow the primary asked, and got no ack that survived."""
+    """Return the longest time that the clients which follow the primary waited for an ack of a surviving write."""
     longest_s, asked = 0.0, begin
     for writes, count in zip(acked, survivors, strict=True):
         if count and writes.worker.node is None:
@@ -33,7 +42,11 @@ def outage_s(acked: Sequence[Writes], survivors: Sequence[int], begin: float, en
 
 
 def two_writers_s(acked: Sequence[Writes]) -> float:
-    """Return for how long a node took writes after a newer timeline had, or beside another node on its timeline."""
+    """Return the total split brain time.
+
+    That is the time in which a node accepted writes after a newer timeline had acknowledged one, or while
+    another node accepted writes on the same timeline.
+    """
     writers: dict[tuple[int, str], list[Writes]] = defaultdict(list)
     for writes in acked:
         writers[writes.branch.timeline, writes.branch.writer].append(writes)

@@ -31,11 +31,11 @@ class _OpenFault:
 
 
 class VirtualNemesis:
-    """Injects and heals the steps of one drill.
+    """Injects and heals the faults of one drill.
 
     Attributes:
         first_fault_at: When the first step began, or None.
-        ineffective: A line for each step that a real run would record as not having taken effect.
+        ineffective: A message for each step that a real run would record as not having taken effect.
     """
 
     def __init__(
@@ -60,7 +60,7 @@ class VirtualNemesis:
         self.ineffective: list[str] = []
 
     def run(self) -> None:
-        """Return at the end of the load, with everything healed that is to be."""
+        """Run the timeline until the workload ends, and heal every fault except those with ``heal: never``."""
         clock = self._clock
         for place, step in enumerate(self._plan):
             clock.spawn(self._process, functools.partial(self._step, step, place), step.at_s)
@@ -129,7 +129,10 @@ class VirtualNemesis:
         return self._open[-1]
 
     def _aim(self, step: PlannedInjection, rng: random.Random) -> tuple[str, ...]:
-        """Wait for the target, and behind an earlier repetition that still waits for it."""
+        """Wait until the step's target resolves, and return its hosts.
+
+        A repeated step queues behind an earlier repetition that is still waiting for its target.
+        """
         deadline = min(self._end, self._clock.now + self._promised_s + FAILOVER_GRACE_S)
         while any(_repeats(step, earlier) for earlier in self._aiming):
             self._progress.until(lambda: not any(_repeats(step, earlier) for earlier in self._aiming))
@@ -158,7 +161,7 @@ class VirtualNemesis:
         self._awaited -= 1
 
     def _heal(self, fault: _OpenFault) -> None:
-        """A host that another fault keeps powered off stays off, and starts when that one is healed."""
+        """Undo a fault and restart its targets. A host stays off while another fault keeps it powered off."""
         cluster, world = self._cluster, self._world
         world.advance()
         try:

@@ -28,7 +28,7 @@ from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
 
 _ADOPTION_S: Final = 0.6
-"""By then each Patroni has adopted its server and finished its first round."""
+"""The time by which each Patroni has adopted its server and finished its first HA cycle."""
 
 
 def obstacle(spec: ClusterSpec) -> str | None:
@@ -43,7 +43,7 @@ def obstacle(spec: ClusterSpec) -> str | None:
 
 @contextlib.contextmanager
 def simulator(spec: ClusterSpec) -> Iterator[Simulator]:
-    """Yield a simulation of a cluster. Raises UnavailableError and SimulationError."""
+    """Yield a simulator for a cluster. Raises UnavailableError or SimulationError."""
     if reason := obstacle(spec):
         raise UnavailableError(reason)
     yield PatroniSimulator(spec)
@@ -63,7 +63,7 @@ class PatroniSimulator:
         self._loop_wait_s = settings.timing(spec).loop_wait
         self._context = Context(
             {member.address: member.name for member in (*spec.nodes, *spec.dcs)},
-            # With this limit, WAL positions alone change what a round decides.
+            # With maximum_lag_on_syncnode, a change of WAL positions alone can change an HA cycle's decision.
             skips_idle_rounds=skips_idle_rounds and "maximum_lag_on_syncnode" not in PATRONI.of(spec),
         )
         dynamic = settings.dynamic_document(spec, settings.timing(spec))
@@ -84,7 +84,7 @@ class PatroniSimulator:
         self._settle_once()
 
     def run(self, drill: DrillSpec, seed: int, *, log: bool = False) -> SimulatedRun:
-        """Run a drill. Raises ConfigError for a part of it that is not modelled, and SimulationError."""
+        """Run a drill. Raises ConfigError if part of it is not modelled, and SimulationError if the run breaks."""
         plan, workers = limits.checked_plan(drill, self._spec), limits.workers(drill, self._spec)
         cluster, clock = self._start(seed, log=log), self._context.clock
         _check_partitions(cluster, plan)
@@ -118,7 +118,7 @@ class PatroniSimulator:
         return cluster
 
     def _settle_once(self) -> None:
-        """Let Patroni choose its synchronous standbys and cascades. Every run begins with the result."""
+        """Run without faults until Patroni has set up replication. Every run starts from the resulting state."""
         cluster, clock = self._start(0, log=False), self._context.clock
         world = cluster.world
 
@@ -150,7 +150,7 @@ class PatroniSimulator:
 
 
 def _check_partitions(cluster: VirtualCluster, plan: Sequence[PlannedInjection]) -> None:
-    """Raise ConfigError for a partition's parameters before the run, in which it would be an error of ours."""
+    """Raise ConfigError for invalid partition parameters. During the run, they would not count as a user error."""
     for step in plan:
         if step.fault == "net_partition":
             targets = cluster.targets(step.on, step_rng(0, 0)) or (cluster.spec.primary().name,)

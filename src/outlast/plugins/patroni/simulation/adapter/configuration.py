@@ -1,4 +1,4 @@
-"""Patroni's own configuration, and the handler with which it writes PostgreSQL's."""
+"""Replacements for Patroni's ``Config``, and for the ``ConfigHandler`` that writes PostgreSQL's configuration."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class PatroniConfig(dict[str, Any]):
 
 
 class ServerConfigHandler:
-    """Stands in for ``ConfigHandler``. Of all parameters, it writes only those in ``ServerSettings``."""
+    """Replaces Patroni's ``ConfigHandler``. It writes only the parameters in ``ServerSettings``."""
 
     CMDLINE_OPTIONS = ()
     postgresql_conf = config_dir = ""
@@ -51,7 +51,7 @@ class ServerConfigHandler:
         self._upstream = self._server.settings.upstream if self._server.in_recovery else None
 
     def reload_config(self, _config: object, sighup: bool = False) -> None:
-        """Make a primary that is adopted in strict mode wait for a standby."""
+        """In strict mode, make an adopted primary wait for a standby if it names none yet."""
         modes = self._global_config
         if modes.is_synchronous_mode and modes.is_synchronous_mode_strict and self._standby_names is None:
             self.set_synchronous_standby_names(self._strict_placeholder)
@@ -77,7 +77,7 @@ class ServerConfigHandler:
         return self._context.host_of(member.conn_url)
 
     def check_recovery_conf(self, member: Any) -> tuple[bool, bool]:
-        """Return whether following this member needs a change, and whether that needs a restart."""
+        """Return whether following this member requires a configuration change, and whether it requires a restart."""
         if not self._server.has_standby_signal:
             return True, True
         is_new = not self._postgresql.cb_called and not self._postgresql.is_starting()
@@ -96,9 +96,9 @@ class ServerConfigHandler:
         return self._server.has_standby_signal
 
     def write_pgpass(self, _login: object) -> dict[str, str]:
-        """Return the environment of pg_rewind."""
+        """Return the environment for pg_rewind, which needs none here."""
         return {}
 
     def format_dsn(self, options: Mapping[str, str]) -> str:
-        """Return the source of pg_rewind."""
+        """Return pg_rewind's ``--source-server`` argument, which is just the host here."""
         return options["host"]

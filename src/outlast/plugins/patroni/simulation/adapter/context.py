@@ -1,4 +1,4 @@
-"""What all edges share: the current run, the node whose code is running, and the check for our own errors."""
+"""State that all adapters share: the current run and node, and the detection of bugs in the simulation."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ R = TypeVar("R")
 
 
 def nothing(*_args: object, **_kwargs: object) -> None:
-    """Stand in for a call that has no effect on the model."""
+    """Do nothing. This replaces calls that have no effect on the model."""
 
 
 class NodeProcesses(Protocol):
-    """What the edges need of a node's Patroni: its process, its REST API while that listens, and its watchdog."""
+    """What the adapters need from a node's Patroni: its process, its REST API (while listening) and its watchdog."""
 
     process: VirtualProcess
     api: Any
@@ -28,12 +28,13 @@ class NodeProcesses(Protocol):
 
 
 class Context:
-    """Connects one copy of Patroni to the run that is under way.
+    """Connects one loaded copy of Patroni to the current run.
 
     Attributes:
-        hosts: The names of hosts, by address.
-        expected: The exceptions that Patroni also meets on a real cluster. Any other is an error of ours.
-        log: Patroni's log, or None if nobody wants it.
+        hosts: The host name for each address.
+        expected: The exceptions that Patroni also sees on a real cluster. Any other is a bug in the
+            simulation.
+        log: Patroni's log, or None if logging is off.
     """
 
     world: World
@@ -53,11 +54,11 @@ class Context:
 
     @property
     def server(self) -> VirtualServer:
-        """That node's PostgreSQL."""
+        """The PostgreSQL server of the node whose code is running."""
         return self.world.servers[self.clock.current.process.host]
 
     def spend(self, usual_s: float) -> None:
-        """Let the time of an operation pass."""
+        """Sleep for the jittered duration of an operation that usually takes ``usual_s``."""
         self.clock.sleep(self.clock.jitter(usual_s))
 
     def host_of(self, url: str) -> str:
@@ -68,12 +69,12 @@ class Context:
         """Fail the run for an exception that a real cluster would not have raised."""
         if not isinstance(error, Exception) or isinstance(error, self.expected):
             return
-        # Patroni's way to learn that a peer's PostgreSQL is down.
+        # Patroni relies on this KeyError to detect that a peer's PostgreSQL is down.
         if not (isinstance(error, KeyError) and error.args == ("xlog",)):
             self.clock.fail(error)
 
     def checked(self, edge: Callable[P, R]) -> Callable[P, R]:
-        """Return an edge whose errors fail the run even where Patroni drops them without logging."""
+        """Wrap an adapter function so that its unexpected errors fail the run, even if Patroni swallows them."""
 
         @functools.wraps(edge)
         def call(*args: P.args, **kwargs: P.kwargs) -> R:
@@ -87,20 +88,20 @@ class Context:
 
 
 class PatroniLog:
-    """Patroni's logger. Patroni logs most exceptions and goes on, so this is where they are checked."""
+    """Replaces Patroni's logger. Patroni logs most exceptions and continues, so they are checked here."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
 
     def info(self, message: object, *args: object, **_options: object) -> None:
-        """Keep a line, if the log is wanted."""
+        """Record a line if logging is on."""
         context = self._context
         if context.log is not None:
             text = str(message) % args if args else str(message)
             context.log.append((context.clock.now, context.node, text))
 
     def warning(self, message: object, *args: object, **_options: object) -> None:
-        """Check the exception that is being handled, and keep the line."""
+        """Check the exception that is being handled, and record the line."""
         self._context.check(sys.exc_info()[1])
         self.info(message, *args)
 

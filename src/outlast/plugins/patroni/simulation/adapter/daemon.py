@@ -12,7 +12,7 @@ from outlast.plugins.patroni.simulation.model.scheduler import Task, VirtualProc
 
 
 class WatchdogTimer:
-    """A lab's watchdog: a process that kills all others on its host when the keepalives stop."""
+    """Models a lab's watchdog: a process that kills Patroni and PostgreSQL when the keepalives stop."""
 
     def __init__(self, context: Context, node: str) -> None:
         self._context = context
@@ -23,14 +23,13 @@ class WatchdogTimer:
         self._task: Task | None = None
 
     def feed(self) -> None:
-        """Arm it, or start its timeout again."""
+        """Arm the watchdog, or restart its timeout."""
         clock = self._context.clock
         self._fires_at = clock.now + self.timeout_s
         if self._task is None:
             self._task = clock.spawn(self.process, self._guard)
 
     def disarm(self) -> None:
-        """Stop it from firing."""
         self._fires_at = None
 
     def _guard(self) -> None:
@@ -66,11 +65,11 @@ class Daemon:
 
     @property
     def idle_at(self) -> float:
-        """When its last round began, if that found nothing to do. Otherwise 0."""
+        """The start time of the last HA cycle if that cycle was idle, and otherwise 0."""
         return self._rounds.idle_at if self._rounds else 0.0
 
     def start(self, delay_s: float) -> None:
-        """Start Patroni, which needs delay_s until its own code runs."""
+        """Start Patroni. Its own code begins to run after a startup time of ``delay_s``."""
         clock = self._context.clock
         self.process = VirtualProcess(clock, self._node)
         self.api, self._rounds, self._is_stopping = None, None, False

@@ -1,4 +1,4 @@
-"""The edge to etcd: the HTTP connections under Patroni's own client, with its retries, failover and watch cache."""
+"""The etcd adapter. It replaces only the HTTP connections, so Patroni's retries, failover and watch cache run."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.plugins.patroni.simulation.model.etcd import LeaseNotFoundError, Me
 
 _REQUEST_S: Final = 0.004
 _LOCAL_PATHS: Final = ("/version", "/cluster/member/list", "/kv/range", "/watch")
-"""A member answers these without a leader."""
+"""An etcd member serves these paths even without a leader."""
 _LEASE_NOT_FOUND: Final[Message] = {"error": "etcdserver: requested lease not found", "code": 5}
 
 
@@ -66,7 +66,7 @@ class WatchResponse:
 
 
 class EtcdPool:
-    """One client's ``urllib3.PoolManager``."""
+    """Replaces the ``urllib3.PoolManager`` of one etcd client."""
 
     def __init__(self, context: Context, client: Any) -> None:
         self._context = context
@@ -93,7 +93,7 @@ class EtcdPool:
         )
 
     def call_directly(self, path: str, request: Message) -> Message | None:
-        """Return the reply to a request that cannot fail, without HTTP and JSON. Otherwise return None."""
+        """Execute a request directly, skipping HTTP and JSON. Return None if it might fail and needs the full path."""
         self._context.spend(_REQUEST_S)
         if not self.is_healthy():
             return None
@@ -132,7 +132,7 @@ class EtcdPool:
         return SimpleNamespace(status=status, data=json.dumps(reply).encode())
 
     def _wait_for(self, member: str, timeout: Any, retries: int, *, needs_leader: bool) -> None:
-        """Wait until a member answers. Like urllib3, try again only to connect. Raises OSError."""
+        """Wait until a member responds. Like urllib3, retry only the connection attempt. Raises OSError."""
         world, node = self._context.world, self._context.node
 
         def connects() -> bool:
@@ -191,11 +191,11 @@ def install(sandbox: Sandbox, context: Context) -> None:
 
 
 def connect(sandbox: Sandbox, context: Context) -> None:
-    """Take base64, name resolution and JSON out of the path of Patroni's loaded etcd client."""
+    """Patch Patroni's loaded etcd client to skip base64, name resolution and JSON."""
     base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
     base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
     base.AbstractEtcdClientWithFailover._update_dns_cache = staticmethod(nothing)
-    base.set = dict.fromkeys  # it tries the members in the order of a set, which differs between processes
+    base.set = dict.fromkeys  # Patroni tries the members in set order, which would differ between processes.
     etcd3.base64_encode = lambda text: text if isinstance(text, str) else text.decode()
     etcd3.base64_decode = str
     etcd3.iter_response_objects = WatchResponse.messages

@@ -1,4 +1,4 @@
-"""Puts the edges together around one copy of Patroni."""
+"""Loads a copy of Patroni and installs all adapters around it."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class CallbackName(enum.StrEnum):
 def load_patroni(
     package: Path, context: Context, dynamic: Mapping[str, Any], *, can_rewind: bool, has_watchdog: bool
 ) -> Callable[[PatroniConfig], Any]:
-    """Load the Patroni in a package directory, and return what creates its daemon on the current node."""
+    """Load Patroni from a package directory. Return a function that creates its daemon on the current node."""
     tools = programs.ServerPrograms(context, can_rewind=can_rewind)
     sandbox = Sandbox(package, context.checked(tools.open))
     shortcuts.install(sandbox)
@@ -48,7 +48,7 @@ def load_patroni(
     )
     context.expected += (
         sandbox.load("patroni.quorum").QuorumError,
-    )  # its own verdict on a state that it meets
+    )  # Patroni raises this itself for an inconsistent quorum state
     dcs.connect(sandbox, context)
     rest.connect(sandbox, context)
     _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)
@@ -62,7 +62,7 @@ def load_patroni(
 
 
 def _install_process(sandbox: Sandbox, context: Context) -> object:
-    """Replace what belongs to the process: its log, signals and configuration file. Return the log's manager."""
+    """Replace process-wide facilities: logging, signals and configuration. Return the ``PatroniLogger`` stub."""
     log, call_peer = PatroniLog(context), rest.client(context)
     manager = stand_in(
         queue_size=0,

@@ -1,4 +1,4 @@
-"""The edge to the data directory and to PostgreSQL's programs."""
+"""The adapter for the data directory and PostgreSQL's programs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from outlast.plugins.patroni.simulation.model.postgres import CHECKPOINT_BYTES, 
 
 _PROGRAM_S: Final = 0.008
 _POSTMASTER_SPAWN_S: Final = 0.5
-"""Patroni starts a fresh Python to start the postmaster."""
+"""Patroni launches the postmaster through a new Python interpreter."""
 _CONNECT_TIMEOUT_S: Final = 3.0
 
 
@@ -33,24 +33,23 @@ class Postmaster:
         self._process = self._server.process
 
     def is_running(self) -> bool:
-        """Return whether the process exists."""
         return self._process.is_alive
 
     def signal_stop(self, mode: str, _pg_ctl: str = "") -> bool | None:
-        """Ask for a shutdown. Return True if it is gone already."""
+        """Request a shutdown. Return True if the postmaster has already exited."""
         if not self._process.is_alive:
             return True
         self._server.stop(mode)
         return None
 
     def signal_kill(self) -> bool:
-        """Kill it with its children."""
+        """Kill the postmaster and its children."""
         self._process.kill()
         self._world.refresh()
         return True
 
     def wait(self, timeout: float | None = None) -> None:
-        """Wait for its end."""
+        """Wait for the postmaster to exit. Raises TimeoutError."""
         if not self._world.changes.until(lambda: not self._process.is_alive, timeout):
             raise TimeoutError("the postmaster has not exited")
 
@@ -119,7 +118,7 @@ class ServerPrograms:
         ).encode()
 
     def waldump(self, argv: Sequence[str], **_options: object) -> object:
-        """Show the shutdown checkpoint, which is the only record that Patroni asks for."""
+        """Emulate pg_waldump for the shutdown checkpoint, which is the only record that Patroni asks for."""
         if posixpath.basename(argv[0]) != "pg_waldump":
             raise NotImplementedError(f"the command {argv} is not simulated")
         self._context.spend(_PROGRAM_S)
@@ -148,7 +147,7 @@ class ServerPrograms:
         return io.StringIO(files[posixpath.basename(path)])
 
     def _copy_source(self, host: str) -> VirtualServer | None:
-        """Spend the time of a copy, and return its source if that was there from start to end."""
+        """Sleep for the duration of a copy. Return the source server, or None if it was not up throughout."""
         try:
             connection = SqlConnection(self._context, host, _CONNECT_TIMEOUT_S)
             self._context.spend(0.5)

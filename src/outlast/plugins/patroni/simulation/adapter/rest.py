@@ -1,4 +1,4 @@
-"""The edge to the REST API: a request runs Patroni's own handler in the process that it is sent to."""
+"""The REST API adapter. A request runs Patroni's own handler in the simulated process that receives it."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def request(context: Context, node: str, route: str, body: object, timeout_s: fl
 
 
 def client(context: Context) -> object:
-    """Return what stands in for ``PatroniRequest``."""
+    """Return the replacement for a ``PatroniRequest`` object."""
 
     def call(
         member: Any, method: str = "GET", endpoint: str = "", data: object = None, **limits: int

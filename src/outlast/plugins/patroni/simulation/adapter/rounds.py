@@ -1,4 +1,4 @@
-"""The rounds of Patroni's HA loop. Most find nothing to do, and repeating those would take most of the CPU time."""
+"""Runs the cycles of Patroni's HA loop, and skips repeated idle ones, which would take most of the CPU time."""
 
 from __future__ import annotations
 
@@ -9,26 +9,26 @@ from typing import Any, Final
 from outlast.plugins.patroni.simulation.adapter.context import Context
 
 _ROUND_S: Final = 0.003
-"""The interpreter's own time for a round, besides that of its requests."""
+"""The CPU time of one cycle, excluding its requests."""
 _IDLE_ROUND_MAX_S: Final = 0.09
-"""A longer round has waited for something."""
+"""A cycle that takes longer than this has waited for something."""
 
 
 class HaRounds:
-    """Runs each round, unless the last one was idle and nothing that it depends on has changed since.
+    """Runs each HA cycle, unless the previous one was idle and none of its inputs have changed.
 
-    Such a round would decide the same again, so only its effects are applied: the lease is renewed, and the leader
-    feeds its watchdog and publishes its position.
+    Such a cycle would make the same decision, so only its effects are applied: the lease is renewed, and the
+    leader feeds its watchdog and publishes its WAL position.
 
     Attributes:
-        idle_at: When the last round began, if it found nothing to do. Otherwise 0.
+        idle_at: The start time of the last cycle if that cycle was idle, and otherwise 0.
     """
 
     def __init__(self, context: Context, ha: Any) -> None:
         self._context = context
         self._ha = ha
         self._run_cycle: Callable[[], str] = ha.run_cycle
-        # These are taken most often, and never held while a task blocks.
+        # These locks are acquired most often and never held while a task blocks, so the faster native lock is safe.
         ha._leader_expiry_lock = ha._async_executor._scheduled_action_lock = threading.RLock()
         self._outcome = ""
         self._is_repeatable = False
@@ -38,7 +38,7 @@ class HaRounds:
         self.idle_at = 0.0
 
     def run(self) -> str:
-        """Stand in for ``Ha.run_cycle``."""
+        """Run or skip one cycle. This replaces ``Ha.run_cycle``."""
         context, ha = self._context, self._ha
         if self._is_repeatable and self._is_unchanged() and self._repeat():
             self.idle_at = context.clock.now
@@ -53,7 +53,10 @@ class HaRounds:
         return self._outcome
 
     def _is_unchanged(self) -> bool:
-        """Whether all is as in the last round. A standby that needs no rewind depends on less than the leader does."""
+        """Return whether the last cycle's inputs are unchanged.
+
+        A standby that needs no rewind depends on fewer inputs than the leader does.
+        """
         world = self._context.world
         if self.idle_at > world.changed_at:
             return True
@@ -67,7 +70,7 @@ class HaRounds:
         return server.process, server.accepts, server.in_recovery, server.branch, server.settings, stream
 
     def _is_timeless(self, began: float) -> bool:
-        """Whether the idle round that just ran did not depend on the time."""
+        """Return whether the outcome of the idle cycle that just ran was independent of the current time."""
         context, ha = self._context, self._ha
         if context.clock.now - began > _IDLE_ROUND_MAX_S or context.world.key("leader") is None:
             return False

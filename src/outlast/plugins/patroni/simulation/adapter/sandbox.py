@@ -1,4 +1,4 @@
-"""Loads a private copy of Patroni, whose imports we answer.
+"""Loads a private copy of Patroni and intercepts its imports.
 
 Nothing outside the copy is patched, so the rest of the process keeps its real clock and its own Patroni.
 """
@@ -25,8 +25,8 @@ class Sandbox:
     """The modules of one copy of Patroni.
 
     Attributes:
-        modules: By name. A stand-in that is put here before the first import takes the real module's place.
-        overrides: Stand-ins that apply to one importing module, by its name.
+        modules: The modules by name. A stub that is added before the first import replaces the real module.
+        overrides: Stubs that only one importing module sees, by that module's name.
     """
 
     def __init__(self, package: Path, open_file: Callable[..., object]) -> None:

@@ -1,4 +1,4 @@
-"""Work of Patroni's that is remembered or left out for speed. None of it changes a decision."""
+"""Speeds up Patroni by caching or skipping some of its work. None of this changes its decisions."""
 
 from __future__ import annotations
 
@@ -16,17 +16,19 @@ def install(sandbox: Sandbox) -> None:
     parse = functools.lru_cache(maxsize=64)(json.loads)
 
     def loads(text: str) -> object:
-        value = parse(text)  # every node parses every key in every round, and changes only the outer dict
+        # Every node parses every key in every HA cycle. A shallow copy is enough, because Patroni changes
+        # only the outer dict.
+        value = parse(text)
         return value.copy() if isinstance(value, dict) else value
 
     sandbox.overrides["patroni.dcs"] = {"json": stand_in(loads=loads, dumps=json.dumps)}
     sandbox.modules["typing"] = stand_in(
         **vars(typing) | {"Dict": dict, "List": list}
-    )  # cast() evaluates them
+    )  # the type arguments of cast() are evaluated at run time
 
 
 def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
-    """Change the loaded Patroni. The dynamic configuration is the same on all nodes and at all times."""
+    """Patch the loaded Patroni. This relies on the dynamic configuration being constant and equal on all nodes."""
     store, postgresql = sandbox.load("patroni.dcs"), sandbox.load("patroni.postgresql").Postgresql
     modes = sandbox.load("patroni.global_config")
     modes.update(None, dynamic)
@@ -35,7 +37,7 @@ def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
 
     store.Cluster.should_enforce_hot_standby_feedback = lambda *_arguments: False
     store.Cluster.has_permanent_slots = lambda *_arguments: False
-    store.Cluster.min_version = None  # it matters only beside Patroni 2.0
+    store.Cluster.min_version = None  # only matters in a cluster with Patroni 2.0
     postgresql.slots = lambda _self: {}
 
     build_query = postgresql.cluster_info_query.fget
@@ -50,7 +52,7 @@ def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
 
 
 def _remember(owner: type, suffix: str) -> None:
-    """Compute each property whose name ends so only once for an object."""
+    """Turn each property of ``owner`` whose name ends with ``suffix`` into a cached property."""
     for name, member in list(vars(owner).items()):
         if name.endswith(suffix) and isinstance(member, property) and member.fget is not None:
             remembered = functools.cached_property(member.fget)

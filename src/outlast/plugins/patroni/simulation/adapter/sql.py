@@ -1,4 +1,4 @@
-"""The edge to PostgreSQL's connections: ``patroni.psycopg``, and the statements that Patroni sends."""
+"""The SQL adapter. It replaces ``patroni.psycopg`` and answers the statements that Patroni sends."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _QUERY_S: Final = 0.002
 
 
 class DriverError(Exception):
-    """Every error of the driver. The model has only lost and refused connections."""
+    """The only driver error class. The model has only lost and refused connections."""
 
     diag = SimpleNamespace(sqlstate=None)
 
@@ -49,7 +49,6 @@ class SqlConnection:
         self.closed = self.rowcount = 0
 
     def cursor(self) -> Self:
-        """Return itself."""
         return self
 
     __enter__ = cursor
@@ -58,7 +57,7 @@ class SqlConnection:
         pass
 
     def execute(self, statement: str | bytes, _params: object = None) -> None:
-        """Run a statement. A paused backend does not even notice its statement_timeout."""
+        """Run a statement. A paused backend blocks it indefinitely, because statement_timeout cannot fire."""
         context, backend = self._context, self._backend
         context.spend(_QUERY_S)
         if not backend.is_running:
@@ -75,15 +74,12 @@ class SqlConnection:
         self.rowcount = 1
 
     def fetchall(self) -> list[Row]:
-        """Return the rows."""
         return self._rows
 
     def fetchone(self) -> Row:
-        """Return the only row."""
         return self._rows[0]
 
     def close(self) -> None:
-        """Close it."""
         self.closed = 1
 
     def get_parameter_status(self, name: str) -> str:
@@ -99,7 +95,7 @@ def _positions(server: VirtualServer) -> Row:
 
 
 def _cluster_info(context: Context, server: VirtualServer, *, has_written: bool, has_senders: bool) -> Row:
-    """Answer the query of each round of the HA loop."""
+    """Answer the query that Patroni runs in each HA cycle."""
     replication = context.world.replication
     is_streaming = server.in_recovery and replication.receiver(server)
     timeline, state = (server.branch.timeline, "streaming") if is_streaming else (None, None)
@@ -140,7 +136,7 @@ def _empty_transaction(context: Context, server: VirtualServer) -> Row:
 
 @functools.lru_cache(maxsize=64)
 def _answer_to(statement: str | bytes) -> Callable[[Context, VirtualServer], Row]:
-    """Recognise a statement. Releases of Patroni differ in a few columns."""
+    """Return the function that answers a statement. A few columns differ between Patroni releases."""
     text = statement if isinstance(statement, str) else statement.decode()
     has_written = "written_lsn" in text
     if text.startswith("SELECT CASE WHEN pg_catalog.pg_is_in_recovery()"):

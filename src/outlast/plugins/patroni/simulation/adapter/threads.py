@@ -13,7 +13,10 @@ from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
 from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal, Task
 
 _BLOCK_UNDER_LOCKS: Final = ("patroni.async_executor", "patroni.ha", "patroni.postgresql.rewind")
-"""Elsewhere no task switch matters while a lock is held, so the interpreter's much faster RLock will do."""
+"""The modules that need a ``VirtualLock``.
+
+In other modules, a task switch while a lock is held does no harm, so they get the much faster native RLock.
+"""
 _THREAD_START_S: Final = 0.0005
 
 
@@ -28,7 +31,6 @@ class VirtualLock:
         self._is_wanted = False
 
     def acquire(self) -> None:
-        """Wait for the lock and take it."""
         task = self._clock.current
         if self._depth and self._owner is not task:
             self._is_wanted = True
@@ -37,7 +39,6 @@ class VirtualLock:
         self._depth += 1
 
     def release(self, *_error: object) -> None:
-        """Give the lock back."""
         self._depth -= 1
         if self._is_wanted:
             self._released.notify()
@@ -47,32 +48,28 @@ class VirtualLock:
 
 
 class VirtualEvent:
-    """``threading.Event``."""
+    """A ``threading.Event`` in virtual time."""
 
     def __init__(self, clock: Scheduler) -> None:
         self._signal = Signal(clock)
         self._is_set = False
 
     def is_set(self) -> bool:
-        """Return the flag."""
         return self._is_set
 
     def set(self) -> None:
-        """Set the flag and wake those who wait."""
         self._is_set = True
         self._signal.notify()
 
     def clear(self) -> None:
-        """Reset the flag."""
         self._is_set = False
 
     def wait(self, timeout: float | None = None) -> bool:
-        """Wait for the flag."""
         return self._signal.until(self.is_set, timeout)
 
 
 class VirtualCondition(VirtualEvent):
-    """``threading.Condition``. It needs no lock, since its users block only in ``wait``."""
+    """A ``threading.Condition`` in virtual time. It needs no lock, since its users block only in ``wait``."""
 
     def __enter__(self) -> None:
         pass
@@ -89,7 +86,7 @@ class VirtualCondition(VirtualEvent):
 
 
 class VirtualFuture:
-    """A call on a task of its own, in the caller's process."""
+    """A call that runs in a new task of the caller's process."""
 
     def __init__(self, clock: Scheduler, call: Callable[..., object], *args: object) -> None:
         self._done = VirtualEvent(clock)

@@ -1,4 +1,4 @@
-"""The clients of the workload ``append``. Writes are counted when something looks at them, not one by one."""
+"""The clients of the ``append`` workload. Their writes are computed lazily in batches, not one by one."""
 
 from __future__ import annotations
 
@@ -20,7 +20,11 @@ _WAL_WRITER_DELAY_S: Final = 0.2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkerSpec:
-    """Clients that share a rate. node: the one that they are pinned to, or None if they follow the primary."""
+    """A group of clients that share a write rate.
+
+    Attributes:
+        node: The node that they are pinned to, or None if they follow the primary.
+    """
 
     node: str | None
     clients: int
@@ -32,7 +36,7 @@ class WorkerSpec:
 
 
 class Writes(NamedTuple):
-    """Consecutive writes of one worker. They follow the position start_lsn, and were sent at the worker's rate."""
+    """A range of one worker's consecutive writes, which start at ``start_lsn`` and were sent at its rate."""
 
     worker: WorkerSpec
     branch: Branch
@@ -88,7 +92,7 @@ class VirtualWorker:
         return True
 
     def refresh(self) -> None:
-        """Notice a change of the server or of the route to it."""
+        """React to a change in the server or in the network path to it."""
         server, backend = self._server, self._backend
         if server is None or backend is None:
             self._plan_connection()
@@ -121,7 +125,7 @@ class VirtualWorker:
         return None
 
     def _time_out(self, *, is_connected: bool) -> None:
-        """Give the connection up if the next write gets no answer in time."""
+        """Schedule a disconnect in case the next write gets no response within the client's timeout."""
         spec, stall = self._spec, self._stalls
         timeout_s = min(spec.query_timeout_s, math.inf if is_connected else spec.tcp_user_timeout_s)
 
@@ -141,7 +145,10 @@ class VirtualWorker:
         self._plan_connection()
 
     def _plan_connection(self) -> None:
-        """Connect once a server takes writes. The clients are somewhere in their round of the hosts by then."""
+        """Schedule a connection if a server is writable.
+
+        The delay is random, because the clients may be anywhere in their retry loop over the hosts.
+        """
         if self._is_connecting or self._writable() is None:
             return
         spec, rng = self._spec, self._clock.rng

@@ -12,7 +12,7 @@ from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal
 
 @dataclass(frozen=True, slots=True)
 class ServerSettings:
-    """The settings that Patroni changes. upstream: the node that ``primary_conninfo`` names."""
+    """The PostgreSQL settings that Patroni changes. ``upstream`` is the node that ``primary_conninfo`` points to."""
 
     upstream: str | None = None
     synchronous_standby_names: str = ""
@@ -20,13 +20,13 @@ class ServerSettings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterModel:
-    """What the model needs of a cluster's settings, and the state that a run begins in.
+    """The cluster settings that the model needs, and the initial state of a run.
 
     Attributes:
-        servers: The first settings of each node's server.
-        keys: What etcd holds at first.
-        prefix: Of the cluster's keys.
-        synchronous_commit: By node.
+        servers: The initial settings of each node's server.
+        keys: The initial contents of etcd.
+        prefix: The prefix of the cluster's etcd keys.
+        synchronous_commit: The value of this setting on each node.
     """
 
     primary: str
@@ -42,11 +42,13 @@ class ClusterModel:
 
 
 class Surroundings(ABC):
-    """Call ``advance`` before you read or change a WAL position, and ``refresh`` after any other change.
+    """The environment that the parts of the model share.
+
+    Call ``advance`` before you read or change a WAL position, and ``refresh`` after any other change.
 
     Attributes:
         changes: Notified by each refresh.
-        events: The time, node and text of what a report shows.
+        events: The time, node and text of each event that reports show.
     """
 
     def __init__(self, clock: Scheduler, cluster: ClusterModel) -> None:
@@ -62,7 +64,7 @@ class Surroundings(ABC):
 
     @abstractmethod
     def refresh(self) -> None:
-        """Let everything react to a change."""
+        """Propagate a change to all parts of the model."""
 
     def note(self, node: str, text: str) -> None:
         """Record an event."""

@@ -1,4 +1,4 @@
-"""etcd: keys, revisions, transactions, leases and watches, served by the members that are in touch with a leader.
+"""Models etcd's keys, revisions, transactions, leases and watches, served by the members that reach a leader.
 
 Requests and replies have the fields of etcd's JSON gateway, without base64.
 """
@@ -21,12 +21,12 @@ _LEASE_CHECK_S: Final = 0.5
 
 
 class LeaseNotFoundError(Exception):
-    """A key was to be attached to a lease that has ended."""
+    """A request tried to attach a key to an expired or revoked lease."""
 
 
 @dataclass(slots=True, eq=False)
 class Watch:
-    """A stream of changes from one member to one client. position: in the store's list of events."""
+    """A stream of changes from one member to one client. ``position`` is the index of the next event to send."""
 
     client: VirtualProcess
     member: VirtualProcess
@@ -37,7 +37,7 @@ class Watch:
 
 
 class Etcd:
-    """One store behind all members. Raft is reduced to who leads, and who is in touch with the leader."""
+    """One store shared by all members. Raft is reduced to which member is the leader, and which can reach it."""
 
     def __init__(
         self,
@@ -66,7 +66,7 @@ class Etcd:
         self._is_electing = False
 
     def refresh(self) -> None:
-        """Work out who serves, after a change of the network or of a process."""
+        """Recompute which members can serve requests, after a change in the network or in a process."""
         self.serving = set(self._majority_around(self.leader))
         for name in self.members:
             if name in self.serving:
@@ -86,7 +86,7 @@ class Etcd:
         return {"cluster_id": "1", "raft_term": term, "revision": revision}
 
     def read(self, member: str) -> Message:
-        """Return all keys as a member has them. A serializable read needs no leader."""
+        """Return all keys as one member sees them, possibly stale. A serializable read needs no leader."""
         keys = self._stale[member][2] if member in self._stale else self.keys
         return {"header": self.header(member), "kvs": [keys[key] for key in sorted(keys)]}
 
@@ -131,7 +131,7 @@ class Etcd:
     def watch(
         self, client: VirtualProcess, member: str, revision: int, deliver: Callable[[Message], None]
     ) -> Watch:
-        """Deliver the events from a revision on."""
+        """Start a watch that delivers the events from ``revision`` onwards."""
         position = len(self._events)
         while position and self._events[position - 1]["kv"]["mod_revision"] >= revision:
             position -= 1
@@ -203,7 +203,7 @@ class Etcd:
         return [member for member in self.members.values() if self._majority_around(member)]
 
     def _leader_notices(self) -> bool:
-        """A leader without a majority steps down, unless it is paused."""
+        """Return whether the leader can notice that it lost its majority and step down. A paused one cannot."""
         return self.leader is not None and self.leader.is_running
 
     def _elect(self) -> None:
@@ -213,7 +213,7 @@ class Etcd:
         if candidates := self._candidates():
             self.leader = self._clock.rng.choice(candidates)
             self.term += 1
-            # A new leader does not know how much of a lease is left, so it starts each one again.
+            # A new leader does not know how much time each lease has left, so it restarts them all.
             start = self._clock.now + self._election_s
             self._leases = {lease: (ttl_s, start + ttl_s) for lease, (ttl_s, _) in self._leases.items()}
         elif self._leader_notices():

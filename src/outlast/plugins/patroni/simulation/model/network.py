@@ -1,4 +1,4 @@
-"""Which hosts can talk to each other."""
+"""Models which hosts can connect to each other."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from outlast.net.base import Rule
 
 _FIRST_RETRANSMISSION_S: Final = 0.2
 _SILENCE_MAX_S: Final = 10.0
-"""By then the other end has sent something of its own, which ends the backoff."""
+"""The cap on the backoff. By then, the peer has sent a packet of its own, which ends the backoff."""
 
 
 class Network:
-    """Cables and partitions.
+    """The hosts that are disconnected, and the active partitions.
 
     Attributes:
-        unplugged: The hosts that answer no packet, because they are off or frozen.
-        partitions: The rules of each partition that is in effect.
+        unplugged: The hosts that drop all packets, because they are powered off or frozen.
+        partitions: The rules of each active partition.
     """
 
     def __init__(self) -> None:
@@ -41,7 +41,7 @@ class Network:
 
 
 def retransmission_delay_s(cut_for_s: float) -> float:
-    """Return how long a TCP connection stays silent after a cut ends. Its retransmissions back off exponentially."""
+    """Return how long a TCP connection stays silent after a partition heals, due to exponential backoff."""
     sent_s = _FIRST_RETRANSMISSION_S
     while sent_s < cut_for_s:
         sent_s += min(sent_s + _FIRST_RETRANSMISSION_S, _SILENCE_MAX_S)

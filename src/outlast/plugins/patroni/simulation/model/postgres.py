@@ -17,7 +17,7 @@ CHECKPOINT_BYTES: Final = 120
 
 @dataclass(slots=True, eq=False)
 class Branch:
-    """WAL that one server wrote, from the position ``start`` in its parent. Two may have the same timeline."""
+    """The WAL that one server wrote after forking from ``parent`` at ``start``. Branches may share a timeline ID."""
 
     timeline: int
     writer: str
@@ -55,10 +55,10 @@ class VirtualServer:
 
     Attributes:
         lsn: The end of the flushed WAL.
-        inserted: The end of all WAL. It is ahead of lsn only with ``synchronous_commit = off``.
+        inserted: The end of all WAL. It is ahead of ``lsn`` only with ``synchronous_commit = off``.
         control_state: The state in pg_control.
-        files: The settings on disk. A start or a reload makes them ``settings``.
-        is_postmaster_paused: Sessions go on, but nobody accepts connections or signals.
+        files: The settings on disk. A start or a reload copies them to ``settings``.
+        is_postmaster_paused: Existing sessions continue, but new connections and signals are not handled.
     """
 
     def __init__(self, world: Surroundings, name: str, branch: Branch, files: ServerSettings) -> None:
@@ -93,7 +93,7 @@ class VirtualServer:
         return self.process.is_running and self.phase == "up" and not self.in_recovery
 
     def write(self, size_bytes: int, *, flush: bool = True) -> None:
-        """Append WAL. Where the branch continues otherwise, this starts another on the same timeline."""
+        """Append WAL. If this server is not at the tip of its own branch, fork a new one on the same timeline."""
         if self.branch.writer != self.name or self.branch.end != self.inserted:
             self._fork(self.branch.timeline)
         self.inserted = self.branch.end = self.inserted + size_bytes
@@ -167,7 +167,7 @@ class VirtualServer:
         self.branch = Branch(timeline, self.name, self.branch, self.inserted, self.inserted)
 
     def _later(self, usual_s: float, step: Callable[[], None]) -> None:
-        """Have the postmaster take a step, unless it dies first."""
+        """Schedule a step of the postmaster. It does not run if the postmaster dies first."""
 
         def run() -> None:
             self._world.changes.until(lambda: not self.is_postmaster_paused)

@@ -16,7 +16,7 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
 @dataclass(slots=True, eq=False)
 class Stream:
-    """A replication connection. Each end keeps it until it hears of the other's end, or times out."""
+    """A replication connection. Each end keeps it open until it notices that the other closed it, or times out."""
 
     source: VirtualServer
     standby: VirtualServer
@@ -92,7 +92,7 @@ class Replication:
     def connect(self, standby: VirtualServer) -> None:
         """Start streaming, if the standby can."""
         if source := self._source(standby):
-            # The slot has one user, so the source has given up any earlier connection.
+            # A slot allows only one connection, so the source must have dropped any earlier one.
             self.streams = [stream for stream in self.streams if stream.standby is not standby]
             self.streams.append(Stream(source, standby, source.process, standby.process, standby.lsn))
             self._failing.pop(standby.name, None)
@@ -136,7 +136,8 @@ class Replication:
             return None
         if not (source.accepts and self._world.network.connects(standby.name, source.name, POSTGRES_PORT)):
             return None
-        standby.newest_timeline = max(standby.newest_timeline, source.branch.timeline)  # its history file
+        # the standby fetches the history file
+        standby.newest_timeline = max(standby.newest_timeline, source.branch.timeline)
         return source if _can_follow(standby, source) else None
 
     def _refresh_stream(self, stream: Stream) -> None:

@@ -15,7 +15,7 @@ from greenlet import GreenletExit, getcurrent, greenlet
 from outlast.systems.simulation import SimulationError
 
 EPOCH_S: Final = 1_000_000.0
-"""Patroni takes the time 0 for "long ago"."""
+"""The initial time. It is not 0, because Patroni uses 0 to mean "long ago"."""
 _STEPS_AT_ONCE_MAX: Final = 100_000
 
 
@@ -30,23 +30,23 @@ class VirtualProcess:
         self.parked: list[Task] = []
 
     def pause(self) -> None:
-        """Stop it, as SIGSTOP does."""
+        """Pause the process, as SIGSTOP does."""
         self.is_running = False
 
     def resume(self) -> None:
-        """Let it go on, as SIGCONT does."""
+        """Resume the process, as SIGCONT does."""
         self.is_running = self.is_alive
         for task in self.parked:
             self._scheduler.wake(task, self._scheduler.jitter(0.001))
         self.parked = []
 
     def kill(self) -> None:
-        """Never run its tasks again. They are not unwound yet, because their ``finally`` blocks would act."""
+        """Stop scheduling the process's tasks. They are not unwound yet, as their ``finally`` blocks would run."""
         self.is_alive = self.is_running = False
 
 
 class Task(greenlet):  # type: ignore[misc]
-    """A thread of a process. A wake-up counts only if it carries the current ticket."""
+    """A thread of a process. ``ticket`` grows on each resume, and wake-ups with an older ticket are ignored."""
 
     process: VirtualProcess
     ticket = 0
@@ -89,7 +89,7 @@ class Scheduler:
         return task
 
     def wake(self, task: Task, delay_s: float = 0.0) -> None:
-        """End the wait that a task is in."""
+        """Schedule the end of a task's current wait."""
         heappush(self._queue, (self.now + delay_s, next(self._order), task, task.ticket))
 
     def sleep(self, seconds: float) -> None:
@@ -151,13 +151,13 @@ class Scheduler:
         for task in self._tasks:
             if task:
                 self.current = task
-                with contextlib.suppress(Exception):  # the run is over, and its result is taken
+                with contextlib.suppress(Exception):  # the run is over, so errors no longer matter
                     task.throw()
         self._tasks = []
 
 
 class Signal:
-    """Lets tasks wait for a condition. Whoever may have changed the condition calls ``notify``."""
+    """Lets tasks wait for a condition. Code that may have changed the condition must call ``notify``."""
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler

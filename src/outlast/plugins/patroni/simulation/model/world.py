@@ -19,10 +19,11 @@ class World(Surroundings):
     """All parts of the model.
 
     Attributes:
-        changed_at: The time of the last refresh, or of the last change of a key that is not only a WAL position.
-        membership_changed_at: That of the last change of a key that a standby acts on. /sync and the details of other
-            standbys are not among them.
-        faults: How many faults are in effect.
+        changed_at: The time of the last refresh, or of the last change to an etcd key other than in a WAL
+            position.
+        membership_changed_at: The time of the last change to a key that standbys act on. This excludes /sync
+            and the details in other standbys' member keys.
+        faults: The number of active faults.
         leaders: The holders of the leader key, in order.
     """
 
@@ -61,7 +62,7 @@ class World(Surroundings):
             self.replication.propagate()
 
     def refresh(self) -> None:
-        """Let everything react to a change."""
+        """Propagate a change to all parts of the model."""
         self.advance()
         now = self.changed_at = self.clock.now
         self.etcd.refresh()
@@ -85,7 +86,7 @@ class World(Surroundings):
         return None if stored is None else str(stored["value"])
 
     def primary(self) -> VirtualServer | None:
-        """Return the primary that a real drill believes in: the leader, or else the one on the newest timeline."""
+        """Return the primary that a real drill would pick: the leader, or else the one on the newest timeline."""
         primaries = [
             server
             for name, server in self.servers.items()
