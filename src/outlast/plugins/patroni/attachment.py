@@ -1,4 +1,4 @@
-"""Finds a user's Patroni cluster through its REST API, and asks it for switchovers."""
+"""Discovers a user's Patroni cluster through its REST API, and requests switchovers from it."""
 
 from __future__ import annotations
 
@@ -39,16 +39,16 @@ from outlast.systems import http
 
 SAID_CHARS_MAX: Final = 200
 VERIFY_TIMEOUT_S: Final = 1.0
-"""Short, because an API that cannot be reached from here would delay every fault."""
+"""Short, because otherwise an unreachable API would delay every fault."""
 _TRUE: Final = ("true", "on", "yes", "1")
 _LOOP_WAIT_S: Final = 10
 _SYNCHRONOUS: Final = ("sync_standby", "quorum_standby")
 LEADERS: Final = ("leader", "master", "standby_leader")
-"""What versions of Patroni call the member that leads."""
+"""The role names that different versions of Patroni use for the leader."""
 
 
 class PatroniAttachment(SwitchoverAttachment):
-    """Patroni is found at a URL, or at its usual port beside a server."""
+    """Attaches to Patroni at a given URL, or at the default REST API port on a database server's host."""
 
     name = process = "patroni"
     superusers: Mapping[str, str] = {"PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME"}
@@ -58,11 +58,11 @@ class PatroniAttachment(SwitchoverAttachment):
     )
 
     def recognises(self, source: str) -> bool:
-        """Take any URL for Patroni's."""
+        """Return whether the source is a URL. Any URL is assumed to be Patroni's REST API."""
         return source.startswith(URL)
 
     async def ask(self, source: str, found: Discovered) -> None:
-        """Add the members, the scope and the timeouts."""
+        """Query the REST API and store the members, scope, synchronous policy and expected outage in ``found``."""
         url = source.rstrip("/").removesuffix("/cluster")
         asked = PatroniManager({"": url}, tls=found.tls)
         try:
@@ -79,12 +79,13 @@ class PatroniAttachment(SwitchoverAttachment):
         scope = str(names.get("scope") or cluster.field("scope") or "")
         system_id = str(own.field("database_system_identifier") or "")
         found.members = [replace(member, scope=scope, system_id=system_id) for member in found.members]
-        if url.startswith(HTTPS):  # a proxy may add the TLS; the password must not go around it in clear
+        if url.startswith(HTTPS):  # A proxy may terminate TLS. The password must not bypass it in clear text.
             found.members = [
                 member if member.api.startswith(HTTPS) else replace(member, api="")
                 for member in found.members
             ]
-        # Behind a forwarded port its own address is not the one that Patroni tells.
+        # Behind a forwarded port, the address that Patroni advertises is not the one that reaches it, so use
+        # the given URL for the member that responded.
         found.members = [
             replace(member, api=url) if member.name == names.get("name") else member
             for member in found.members
@@ -93,12 +94,16 @@ class PatroniAttachment(SwitchoverAttachment):
         found.sync, found.outage_s = _sync_policy(config), _outage_s(config)
 
     def read_settings(self, settings: Mapping[str, object], found: Discovered) -> None:
-        """Read a dynamic configuration."""
+        """Store the synchronous policy and the expected outage of a dynamic configuration in ``found``."""
         config = http.Answer(200, settings)
         found.sync, found.outage_s = _sync_policy(config), _outage_s(config)
 
     async def ask_host(self, address: str, found: Discovered) -> None:
-        """Ask over HTTPS, and then over plain HTTP unless the port speaks TLS or certificates were given."""
+        """Query the default REST API port of a host, first over HTTPS and then over plain HTTP.
+
+        There is no fallback to HTTP if the port uses TLS, certificates were given or the connection was
+        refused.
+        """
         place = f"[{address}]:{REST_PORT}" if ":" in address else f"{address}:{REST_PORT}"
         try:
             await self.ask(HTTPS + place, found)
@@ -115,7 +120,8 @@ class PatroniAttachment(SwitchoverAttachment):
         self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Read the dynamic configuration and the members' tags."""
-        from outlast.plugins.patroni.live_configuration import take_answers  # here: only assess needs it
+        # imported lazily: only assess needs it
+        from outlast.plugins.patroni.live_configuration import take_answers
 
         manager = self.manager(access)
         config, cluster = await manager.ask("/config"), await manager.ask("/cluster")
@@ -125,7 +131,7 @@ class PatroniAttachment(SwitchoverAttachment):
         take_answers(config.body, members(cluster), live)
 
     def missing(self, access: ManagerAccess) -> str | None:
-        """It needs one node's API, and certificates need HTTPS."""
+        """Return what is missing, or None. One node's API URL is required, and certificates require HTTPS."""
         plain = [url for url in access.apis.values() if not url.startswith(HTTPS)]
         if access.tls and plain:
             return f"has TLS certificates for its REST API, but {plain[0]} is not an https URL"
@@ -136,7 +142,6 @@ class PatroniAttachment(SwitchoverAttachment):
         )
 
     def manager(self, access: ManagerAccess) -> PatroniManager:
-        """Return a client that asks whichever node answers."""
         return PatroniManager(
             access.apis,
             access.system_id,
@@ -155,19 +160,21 @@ def _member(name: str, said: Mapping[str, object]) -> ListedMember:
 
 
 class PatroniManager:
-    """Patroni, asked at whichever node's REST API answers.
+    """A Patroni client that uses the REST API of any node that responds.
 
-    PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD, which patronictl reads too, open an API that has a password.
+    If the API requires a password, it is taken from PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD,
+    which patronictl also reads.
 
     Args:
-        urls: Of the APIs, by node.
-        system_id: PostgreSQL's identifier of the cluster, "" during discovery. From here, an address that Patroni
-            reported may be another machine with another cluster. An API that does not show this identifier is not
-            believed, and is sent neither a switchover nor a password.
-        project: The Compose project whose containers are asked for the password if the environment has none.
-        scope: The pinned name of the cluster, or "". It tells the cluster from a clone, which has the same identifier.
+        urls: The REST API URL of each node.
+        system_id: The cluster's PostgreSQL system identifier, or "" during discovery. Seen from this machine,
+            an address that Patroni reported may lead to a different cluster. An API that does not report this
+            identifier is not trusted, and receives neither a switchover request nor a password.
+        project: The Compose project whose containers supply the password if the environment has none.
+        scope: The pinned cluster name, or "". It distinguishes the cluster from a clone, which has the same
+            system identifier.
         tls: The certificate files for https URLs.
-        secrets: Takes the place of tls, and gives the password if the environment has none.
+        secrets: Used instead of ``tls``. It also supplies the password if the environment has none.
     """
 
     checks_lag = True
@@ -193,7 +200,12 @@ class PatroniManager:
         self._verified: Mapping[str, ServerIdentity] = {}
 
     async def _api(self, name: str) -> PatroniApi:
-        """Raises ConfigError for a certificate file that cannot be used, OSError if the secrets cannot be read."""
+        """Return the client for a node's REST API.
+
+        Raises:
+            ConfigError: A certificate file is unusable.
+            OSError: The secrets cannot be read.
+        """
         if self._context is None and any(url.startswith(HTTPS) for url in self._urls.values()):
             self._context = await self._secrets.context() if self._secrets else tls_context(self._tls)
         return PatroniApi(name, self._urls[name].rstrip("/"), tls=self._context)
@@ -202,14 +214,17 @@ class PatroniManager:
         return await (await self._api(name)).request("GET", path, timeout_s=scaled(timeout_s))
 
     async def ask(self, path: str) -> http.Answer:
-        """Return the first good answer of any node, beginning with the one that gave the last. Raises OSError."""
+        """Send a GET request to each node in turn, and return the first 200 response.
+
+        The node that responded last time is tried first. Raises OSError if no node succeeds.
+        """
         reason, cause = "no node has a REST API URL", None
         for name in sorted(self._urls, key=lambda name: name != self._answered):
             try:
                 await self._recognise(name, {})
                 answer = await self._get(name, path)
             except OSError as error:
-                if not is_tls_failure(cause):  # that one has a remedy, so it is the one to report
+                if not is_tls_failure(cause):  # report a TLS failure first, because the user can fix it
                     reason, cause = explain(self._urls[name], error), error
                 continue
             if answer.status == 200:
@@ -219,7 +234,7 @@ class PatroniManager:
         raise ConnectionError(f"cannot reach Patroni: {reason}") from cause
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise WrongTargetError if the API of one of these servers runs another, or a server has another scope."""
+        """Raise WrongTargetError if a node's API manages a different server, or a server has a different scope."""
 
         async def check(name: str) -> None:
             server, about = servers[name], None
@@ -244,7 +259,7 @@ class PatroniManager:
         self._verified = servers
 
     def _mismatch(self, about: http.Answer, servers: Mapping[str, ServerIdentity]) -> str:
-        """Return how an answer to GET /patroni differs from the cluster and its servers, or ""."""
+        """Return how a GET /patroni response contradicts the expected cluster and servers, or ""."""
         shown = about.field("database_system_identifier")
         expected = self._system_id or next((one.system_id for one in servers.values()), "")
         if expected and str(shown) != expected:
@@ -263,22 +278,28 @@ class PatroniManager:
         return ""
 
     async def _recognise(self, name: str, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise ConnectionRefusedError when a node's API does not manage this cluster, OSError when it is silent."""
+        """Check that a node's API belongs to this cluster.
+
+        Raises:
+            ConnectionRefusedError: The API manages a different cluster or server.
+            OSError: The API does not respond.
+        """
         if self._system_id or self._scope or servers:
             about = await self._get(name, "/patroni")
             if mismatch := self._mismatch(about, servers):
                 raise ConnectionRefusedError(f"the REST API {mismatch}")
 
     async def leadership(self) -> WantedLeader:
-        """Return who holds the leader's key, as any node's Patroni reads it from the store."""
+        """Return the holder of the leader key, as the first Patroni that responds reads it from the DCS."""
         answer = await self.ask("/cluster")
         led = (as_name(name) for name, member in members(answer).items() if member.get("role") in LEADERS)
         return WantedLeader(next(led, None), answer.field("pause") is True, str(answer.field("scope") or ""))
 
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
-        """Return the nodes that Patroni would not promote. Source: its Ha.is_healthiest_node.
+        """Return the nodes that Patroni would not promote.
 
-        With quorum commit, a node outside /sync can win only with the votes of those in it, so it is not counted.
+        With quorum commit, a node that is not in the /sync key can win only with the votes of those that are,
+        so it does not count as a candidate. Source: Patroni's ``Ha.is_healthiest_node``.
         """
         config = await self.ask("/config")
         listed = members(await self.ask("/cluster"))
@@ -297,7 +318,7 @@ class PatroniManager:
         return found
 
     async def _member_name(self, node: AttachedNode, listed: Mapping[str, Mapping[str, object]]) -> str:
-        """Return Patroni's name for a standby, which a cluster file may name differently, or ""."""
+        """Return Patroni's name for a standby, or "" if it is unknown. The cluster file may use another name."""
         by_name = {as_name(name): name for name in listed}
         by_address = {(one.get("host"), one.get("port")): name for name, one in listed.items()}
         if name := by_name.get(node.name) or by_address.get((node.host, node.port)):
@@ -318,7 +339,10 @@ class PatroniManager:
         return _outage_s(await self.ask("/config"))
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Ask the leader's Patroni, else any other's that manages the servers which were verified last."""
+        """Request a switchover from the leader's Patroni, or from another node's if that is unreachable.
+
+        The request goes only to an API that matches the servers of the last successful ``verify``.
+        """
         reasons = []
         for name in sorted(self._urls, key=lambda name: name != leader):
             try:
@@ -351,7 +375,7 @@ class PatroniManager:
 
 
 def _outage_s(config: http.Answer) -> float:
-    from outlast.plugins.patroni.settings import outage_model  # here: only attaching needs it
+    from outlast.plugins.patroni.settings import outage_model  # imported lazily: only attaching needs it
 
     pace = {key: str(config.field(key)) for key in ("ttl", "loop_wait")}
     known = {key: int(value) for key, value in pace.items() if value.isdecimal()}
@@ -370,13 +394,16 @@ def _sync_policy(config: http.Answer) -> SyncPolicy:
 
 
 def _own(about: http.Answer, key: str) -> str:
-    """Return the ``scope`` or ``name`` in an answer to GET /patroni, or ""."""
+    """Return the ``scope`` or ``name`` field of a GET /patroni response, or ""."""
     own = about.field("patroni")
     return str(own.get(key) or "") if isinstance(own, Mapping) else ""
 
 
 def _started(about: http.Answer) -> datetime | None:
-    """Return the postmaster's start time in an answer to GET /patroni. None: it is down, or the zone is unknown."""
+    """Return the postmaster's start time from a GET /patroni response.
+
+    Returns None if the server is down or the timestamp has no time zone.
+    """
     try:
         started = datetime.fromisoformat(str(about.field("postmaster_start_time")))
     except ValueError:
@@ -385,7 +412,7 @@ def _started(about: http.Answer) -> datetime | None:
 
 
 def members(answer: http.Answer) -> dict[str, Mapping[str, object]]:
-    """Return the members in an answer to GET /cluster, by name."""
+    """Return the members in a GET /cluster response, by name."""
     listed = answer.field("members")
     found = [member for member in listed if isinstance(member, Mapping)] if isinstance(listed, list) else []
     return {str(member["name"]): member for member in found if member.get("name")}

@@ -1,7 +1,9 @@
-"""A running Patroni cluster: how its primary is moved, and what an operator does to its nodes.
+"""Operations on a running Patroni cluster: switchover, failover, configuration and node management.
 
-Each act asks Patroni where Patroni has a word for it. It has none for a node that leaves for good: its member key would
-stay until its lease ends, and its slot, which holds WAL back, for member_slots_ttl, half an hour.
+Each operation uses Patroni's REST API if there is an endpoint for it. There is none for removing a node
+permanently. Left alone, the node's member key would remain until its lease expires, and its replication slot
+would retain WAL for member_slots_ttl (30 minutes by default).
+
 Source: Patroni documentation, "Patroni REST API" and "Dynamic Configuration Settings".
 """
 
@@ -36,20 +38,20 @@ ASK_TIMEOUT_S: Final = 10.0
 READ_MARGIN_S: Final = 20.0
 REST_TIMEOUT_S: Final = 30.0
 COPY_TIMEOUT_S: Final = 900.0
-"""For a base backup of whatever size a lab's database has."""
+"""Long enough for a base backup of any database that a lab holds."""
 
 SLOT_TIMEOUT_S: Final = 30.0
 OLD_DATA: Final = "outlast.old"
-"""A file in a data directory that is to be replaced: when it is gone, so is the old data."""
+"""A marker file put in a data directory before a reseed. It disappears when the old data is deleted."""
 
 
 class PatroniCluster(PatroniServers):
-    """Servers under Patroni, with what can be asked of it."""
+    """A Patroni cluster with the operations that an administrator can perform on it."""
 
-    # leadership
+    # Leadership
 
     async def switchover(self, target: str | None) -> str:
-        """Have Patroni move the primary and return the new one. Raises ClusterError when it refuses."""
+        """Request a switchover and return the new primary. Raises ClusterError if Patroni refuses."""
         leader = await self.leader_record()
         if leader is None:
             raise ClusterError(
@@ -58,13 +60,16 @@ class PatroniCluster(PatroniServers):
             )
         if target == leader:
             raise ClusterError(f"{target} is already the primary")
-        with contextlib.suppress(ClusterError):  # then Patroni says itself what it lacks
+        with contextlib.suppress(ClusterError):  # on a timeout, Patroni's refusal gives the reason
             await wait_for(self._sync_unknown, SYNC_TIMEOUT_S, "Patroni to record its synchronous standby")
         await self._ask_to_move(leader, "switchover", leader=leader, candidate=target)
         return await self._new_leader(leader)
 
     async def failover(self, target: str | None) -> str:
-        """Have Patroni promote target, by default the standby that has replayed most."""
+        """Fail over to ``target`` and return the new primary.
+
+        The default target is the healthy standby with the highest LSN. Synchronous standbys are preferred.
+        """
         view = await self.view()
         if target is None:
             here = [view.node(node.name) for node in self.site.nodes]
@@ -79,16 +84,16 @@ class PatroniCluster(PatroniServers):
         return await self._new_leader(leader)
 
     async def skip_detection(self, node: str) -> str:
-        """Revoke a powered-off node's lease in etcd. Patroni sees its keys go, exactly as when the lease expires."""
+        """Revoke a powered-off node's etcd lease. To Patroni, this is the same as the lease expiring."""
         site = site_of(self.spec, node)
         members = [member for member in site.dcs if self.lab.hosts[member.name].is_on]
         member_key = await etcd.leased(self.lab, members, site.key(f"members/{node}"))
         leader_key = await etcd.leased(self.lab, members, site.key("leader"))
         leases = {member_key[1]} if member_key else set()
-        # After a restart of Patroni the leader key may still hang on its previous lease.
+        # After Patroni restarts, the leader key may still be attached to its previous lease.
         if leader_key and leader_key[0] == node:
             leases.add(leader_key[1])
-        # Checked after the reads: a lease that was read while the host was off belongs to no live process.
+        # Check this after the reads: a lease that was read while the host was off cannot belong to a live process.
         if self.lab.hosts[node].is_on:
             raise ClusterError(f"{node} is still powered on")
         for lease in leases:
@@ -96,9 +101,10 @@ class PatroniCluster(PatroniServers):
         return "its etcd lease was revoked" if leases else "its etcd lease had already expired"
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return why Patroni would not promote a standby: what its member and its tags say, and the pause.
+        """Return the reason for each standby that Patroni would not promote.
 
-        Source: Patroni's Ha.is_failover_possible and Patroni.nofailover.
+        A standby is ruled out if it is down or does not respond, if Patroni is paused, or by its tags.
+        Source: Patroni's ``Ha.is_failover_possible`` and ``Patroni.nofailover``.
         """
         looks = await asyncio.gather(*(self._look(node) for node in self.spec.nodes))
         reasons = {}
@@ -124,16 +130,16 @@ class PatroniCluster(PatroniServers):
         return isinstance(slots, dict) and slot in slots
 
     async def is_candidate(self, node: str) -> bool:
-        """Return whether a node's own file lets it be promoted. Raises ClusterError."""
+        """Return whether a node's tags, as recorded in etcd, allow its promotion. Raises ClusterError."""
         return settings.may_lead(await self._tags(node))
 
     async def set_candidate(self, node: str, on: bool) -> None:
-        """Change the node's ``nofailover`` tag, have its Patroni read it, and wait until etcd shows it."""
+        """Change a node's ``nofailover`` tag, reload its Patroni, and wait until the change appears in etcd."""
         host = self.lab.hosts[node]
         try:
             document = json.loads(await host.get(MEMBER_FILE))
             tags = {key: value for key, value in document.get("tags", {}).items() if key != "nofailover"}
-            if settings.may_lead(tags) is not on:  # said outright, it outranks a priority
+            if settings.may_lead(tags) is not on:  # an explicit nofailover overrides failover_priority
                 tags["nofailover"] = not on
             document["tags"] = tags
             await host.put(MEMBER_FILE, json.dumps(document, indent=1).encode())
@@ -150,7 +156,7 @@ class PatroniCluster(PatroniServers):
         )
 
     async def reload(self, node: str) -> None:
-        """Have Patroni on a node read its file again, in its next round. Raises ClusterError when it refuses."""
+        """Make Patroni reload its configuration file in its next HA cycle. Raises ClusterError if it refuses."""
         try:
             answer = await self.rest(node, "POST", "/reload", timeout_s=ASK_TIMEOUT_S)
         except OSError as error:
@@ -159,7 +165,7 @@ class PatroniCluster(PatroniServers):
             raise ClusterError(f"Patroni on {node} refused to reload: {answer.status} {answer.body}")
 
     async def restart(self, node: str) -> None:
-        """Have Patroni restart a node's server. Raises ClusterError when it refuses."""
+        """Restart a node's PostgreSQL through Patroni. Raises ClusterError if it refuses."""
         try:
             answer = await self.rest(node, "POST", "/restart", {}, timeout_s=MOVE_TIMEOUT_S)
         except OSError as error:
@@ -172,14 +178,14 @@ class PatroniCluster(PatroniServers):
             raise ClusterError(f"Patroni did not restart {node}: {answer.status} {answer.body}")
 
     async def started_at(self, node: str) -> str | None:
-        """Return when a node's server started; None when its manager or it does not answer."""
+        """Return the postmaster's start time as Patroni reports it, or None if Patroni does not respond."""
         answer = await self.manager(node)
         return None if answer is None else str(answer.field("postmaster_start_time"))
 
-    # nodes and settings
+    # Nodes and settings
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Put parameters into Patroni's configuration and wait until every Patroni has read it."""
+        """Set PostgreSQL parameters in the dynamic configuration, and wait until every Patroni has read them."""
         asked = int(time.time())
         await self.configure({"postgresql": {"parameters": dict(parameters)}})
 
@@ -191,7 +197,8 @@ class PatroniCluster(PatroniServers):
                 if answer.field("pending_restart"):
                     continue
                 seen = answer.field("dcs_last_seen")
-                # In whole seconds; what it has read takes effect at the end of the same round of its loop.
+                # dcs_last_seen has a resolution of one second, and Patroni applies what it has read only at
+                # the end of that HA cycle.
                 if not isinstance(seen, int) or seen <= asked + 1:
                     return f"{node.name} has not applied the settings"
             return ""
@@ -203,7 +210,7 @@ class PatroniCluster(PatroniServers):
         )
 
     async def configure(self, change: settings.Document) -> None:
-        """Change Patroni's configuration in its store. Raises ClusterError when nobody takes it."""
+        """Patch the dynamic configuration of every site. Raises ClusterError if no node of a site accepts it."""
         for site in sites(self.spec):
             await self._configure(site, change)
 
@@ -220,7 +227,7 @@ class PatroniCluster(PatroniServers):
         raise ClusterError(f"cannot apply the Patroni configuration change {json.dumps(change)}: {said}")
 
     async def set_paused(self, on: bool) -> None:
-        """Put Patroni into its maintenance mode, or out of it, and wait until every node's says so.
+        """Turn Patroni's maintenance mode on or off, and wait until every responding node reports the change.
 
         Source: Patroni documentation, "Pause/Resume mode for the cluster".
         """
@@ -239,7 +246,7 @@ class PatroniCluster(PatroniServers):
         await wait_for(unmet, loops_s, f"Patroni to be {'paused' if on else 'active'} on every node")
 
     async def reseed(self, node: str) -> None:
-        """Have Patroni copy the primary anew to a node."""
+        """Reinitialize a node from the primary, and wait until it streams again."""
         host = await self.require_reseedable(node)
         await self.start_node(node)
         data = host.folder / "data"
@@ -262,12 +269,15 @@ class PatroniCluster(PatroniServers):
         )
 
     async def forget_data(self) -> None:
-        """Delete what etcd knows of the data of all nodes, whose Patronis are stopped. Raises ConnectionError."""
+        """Delete the cluster's state from etcd. Patroni must be stopped on all nodes. Raises ConnectionError."""
         for name in ("initialize", "leader", "sync", "status", "history"):
             await etcd.delete(self.lab, self.site.dcs, self.site.key(name), scaled(ASK_TIMEOUT_S))
 
     async def discard_data(self) -> None:
-        """Delete the data of all nodes, which are stopped, and what etcd knows of it. Raises ConnectionError."""
+        """Delete all data directories and the cluster's state in etcd.
+
+        All nodes must be stopped. Raises ConnectionError if etcd is unreachable.
+        """
         await self.forget_data()
         for node in self.site.nodes:
             await asyncio.to_thread(
@@ -275,15 +285,15 @@ class PatroniCluster(PatroniServers):
             )
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Make a host for a node and have Patroni copy the primary to it. Raises ClusterError, HostError."""
+        """Create a host for a node and wait until Patroni has cloned it. Raises ClusterError or HostError."""
         await self.join_host(node)
         await self.start_node(node.name)
         await self.wait_until_streaming(node.name)
 
     async def remove_node(self, node: str) -> None:
-        """Stop a node in order, have Patroni and every server forget it, and remove its host."""
+        """Shut a node down cleanly, and delete its host, its member key and its replication slots."""
         from patroni.dcs import (
-            slot_name_from_member_name,  # here: most commands need nothing of Patroni's code
+            slot_name_from_member_name,  # imported lazily: most commands do not need Patroni
         )
 
         spec, site = self.spec, site_of(self.spec, node)
@@ -303,7 +313,10 @@ class PatroniCluster(PatroniServers):
         await self._forget_slot(slot_name_from_member_name(node))
 
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
-        """Return a standby's host. Raises ClusterError for the primary, for the leader in etcd, and without etcd."""
+        """Return a standby's host.
+
+        Raises ClusterError if the node is a primary or holds the leader key, or if etcd is unreachable.
+        """
         view = await self.view()
         try:
             leader = await self.leader_record()
@@ -315,12 +328,12 @@ class PatroniCluster(PatroniServers):
         return self.standby_host(node, act, view.primary, leader, *view.primaries, must_be_on=must_be_on)
 
     async def wait_until_streaming(self, node: str) -> None:
-        """Wait until Patroni calls a node a streaming standby. Raises ClusterError with its last log lines."""
+        """Wait until a node is a healthy streaming standby. On a timeout, raise ClusterError with its log tail."""
         await wait_for_with_logs(
             lambda: self._not_streaming(node), COPY_TIMEOUT_S, f"{node} to start streaming", self, [node]
         )
 
-    # parts
+    # Helpers
 
     async def _ask_to_move(self, asked: str, action: str, **nodes: str | None) -> None:
         try:
@@ -329,7 +342,7 @@ class PatroniCluster(PatroniServers):
             raise ClusterError(error.message, hint=await self._who_may_lead(nodes["candidate"])) from None
 
     async def _who_may_lead(self, target: str | None) -> str | None:
-        """Say in our words why a standby may not lead, or who may."""
+        """Return a hint for a refused promotion: why ``target`` is ineligible, or which standbys are eligible."""
         if target is not None and (reason := (await self.obstacles()).get(target)):
             return f"{target} cannot be promoted: {reason}"
         if self.spec.sync == "off" or not (able := await self.sync_record()):
@@ -337,16 +350,17 @@ class PatroniCluster(PatroniServers):
         return f"with sync={self.spec.sync}, only a synchronous standby can be promoted; choose {able}"
 
     async def _sync_unknown(self) -> str:
-        """Return "" once the synchronous standby stands in etcd, seconds after it has become one.
+        """Return "" once the synchronous standby is recorded in etcd, and otherwise the reason to keep waiting.
 
-        Patroni moves the primary to no other. https://patroni.readthedocs.io/en/latest/replication_modes.html
+        The record appears a few seconds after the standby becomes synchronous, and Patroni switches over only
+        to a recorded standby. Source: https://patroni.readthedocs.io/en/latest/replication_modes.html
         """
         if self.spec.sync == "off" or await self.sync_record():
             return ""
         return "no synchronous standby is recorded"
 
     async def _new_leader(self, old: str | None) -> str:
-        """Wait until another node than old leads and takes writes; return it."""
+        """Wait until a node other than ``old`` holds the leader key and is the primary. Return its name."""
         leader: str | None = None
 
         async def unmet() -> str:
@@ -363,7 +377,7 @@ class PatroniCluster(PatroniServers):
         return leader
 
     async def _tags(self, node: str) -> Mapping[str, object]:
-        """Return a member's tags as etcd holds them: what the leader goes by when it looks for candidates."""
+        """Return a member's tags from etcd, which is where the leader reads them when it selects candidates."""
         site = site_of(self.spec, node)
         try:
             record = json.loads(await etcd.get(self.lab, site.dcs, site.key(f"members/{node}")) or "{}")
@@ -373,10 +387,10 @@ class PatroniCluster(PatroniServers):
         return tags if isinstance(tags, dict) else {}
 
     async def _forget_slot(self, slot: str) -> None:
-        """Have Patroni drop the slot of a member that has left, on every node.
+        """Make Patroni drop a removed member's replication slot on every node.
 
-        It drops those of all absent members, so nothing is done while another is absent: then the slot goes by itself
-        after member_slots_ttl.
+        This briefly sets member_slots_ttl to 0, which drops the slots of all absent members. It therefore
+        does nothing while another node is unhealthy, and the slot then expires after member_slots_ttl.
         """
         view = await self.view()
         if any(not node.healthy for node in view.nodes if node.role is not Role.DCS):

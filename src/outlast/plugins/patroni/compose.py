@@ -1,4 +1,4 @@
-"""Patroni's nodes, their etcd, and HAProxy before them, as containers."""
+"""Docker Compose export of a Patroni cluster: its nodes, etcd and HAProxy."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ PASSWORDS: Final = {
     "replication": "PATRONI_REPLICATION_PASSWORD",
     "restapi": "PATRONI_RESTAPI_PASSWORD",
 }
-"""Names that Patroni itself knows, by what they are for."""
+"""The environment variables from which Patroni reads each password."""
 
 _DEBIAN_SETTINGS: Final = frozenset(
     (
@@ -48,18 +48,25 @@ _DEBIAN_SETTINGS: Final = frozenset(
     )
 )
 _DEBIAN_TAGS: Final = frozenset(("nofailover", "noloadbalance", "clonefrom", "nosync", "replicatefrom"))
-"""What Debian 12's Patroni 3.0 is known to honour. It ignores newer settings without an error."""
+"""The tags, and above them the settings, that Debian 12's Patroni 3.0 is known to support.
+
+It silently ignores newer ones.
+"""
 
 
 def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
-    """Return what a Patroni cluster brings. roles: passwords of the database's own roles."""
+    """Return the containers, files and packages of a Patroni cluster.
+
+    Args:
+        roles: The environment variable that holds the password of each database role.
+    """
     spec = dataclasses.replace(spec, version=POSTGRES_MAJOR)
     build_steps = _newer_patroni(spec)
     start = {
         "bootstrap": {"post_bootstrap": f"sh {CONFIG}/create-database.sh"},
         "postgresql": {
             "basebackup": [{"checkpoint": "fast"}]
-        },  # else each standby waits minutes for the next one
+        },  # otherwise each standby waits minutes for a checkpoint
     }
     configs = configurations(spec, start, metrics=True)
     balancers = [service for service in spec.services if service.kind == "haproxy"]
@@ -101,7 +108,10 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
 
 
 def _newer_patroni(spec: ClusterSpec) -> tuple[str, ...]:
-    """Return the Dockerfile's lines that install the Patroni that labs run; none if Debian's honours the cluster."""
+    """Return the Dockerfile lines that install the Patroni version that labs use.
+
+    The result is empty if Debian's package supports all of the cluster's settings.
+    """
     tags = {name for node in spec.nodes for name in member_tags(node)}
     if spec.sync != "quorum" and tags <= _DEBIAN_TAGS and PATRONI.of(spec).keys() <= _DEBIAN_SETTINGS:
         return ()

@@ -1,4 +1,4 @@
-"""The login of Patroni's REST API in a Compose project. It is read when it is needed, and never stored."""
+"""Reads the credentials of Patroni's REST API from a Compose project. They are read on demand and never stored."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ _CONFIG: Final = re.compile(r"\bpatroni(?:\.py)? (/\S+\.ya?ml)")
 
 
 def rest_login(project: str) -> tuple[str, str] | None:
-    """Return user and password as Patroni reads them: from its environment, else its file. Raises UnavailableError."""
+    """Return the user name and password, or None. Raises UnavailableError.
+
+    As in Patroni, environment variables take precedence over the configuration file.
+    """
     for container in containers(project):
         in_file: dict[str, object] = {}
         if path := _CONFIG.search("\n".join(container.commands)):

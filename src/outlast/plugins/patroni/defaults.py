@@ -56,11 +56,11 @@ PATRONI: Final = DefaultsTable(
     r"|(bootstrap|postgresql)\.pgbackrest\..*",
 )
 SERVER_DEFAULTS: Final = {"wal_log_hints": "on", "wal_keep_size": "128MB"}
-"""Where Patroni replaces PostgreSQL's defaults with its own."""
+"""The PostgreSQL defaults that Patroni overrides."""
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
-    """Return the settings of Patroni, its servers and its etcd, as on the first primary."""
+    """Return the effective settings of Patroni, PostgreSQL and etcd, as rendered for the initial primary."""
     node = spec.primary()
     document = settings.node_document(spec, node, Path(), Credentials(defaultdict(str), Path()), Path())
     if spec.backup:

@@ -1,4 +1,4 @@
-"""What ``outlast doctor`` checks for Patroni: its programs, and that a cluster of one node starts."""
+"""The ``outlast doctor`` checks for Patroni: its programs are installed, and a one-node cluster starts."""
 
 from __future__ import annotations
 

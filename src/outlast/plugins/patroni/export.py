@@ -1,4 +1,4 @@
-"""patroni.yml for the user's own machines: directories are Debian's, and passwords come from the environment."""
+"""Exports patroni.yml for the user's machines, with Debian's paths and passwords from the environment."""
 
 from __future__ import annotations
 
@@ -18,18 +18,22 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR,
 
 DATA_DIR: Final = "/var/lib/postgresql/data"
 _CHECKSUMS_BY_DEFAULT: Final = 18
-"""The first PostgreSQL whose initdb turns checksums on, and knows --no-data-checksums."""
+"""The first PostgreSQL version in which initdb enables checksums by default and has --no-data-checksums."""
 _PASSWORDS: Final = "PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD and PATRONI_RESTAPI_PASSWORD"
 
 
 def config_files(spec: ClusterSpec, defaults: Mapping[str, object] | None = None) -> dict[str, str]:
-    """Return each node's patroni.yml, and etcd's options. defaults: for keys that the cluster does not set."""
+    """Return each node's patroni.yml and the etcd options, by file name.
+
+    Args:
+        defaults: Settings that apply unless the cluster's ``patroni`` section overrides them.
+    """
     files = {f"{node.name}.patroni.yml": _patroni_yml(spec, node, defaults or {}) for node in spec.nodes}
     return files | etcd.config_files(spec)
 
 
 def config_coverage(spec: ClusterSpec) -> Coverage:
-    """Return what ``config_files`` holds."""
+    """Return which settings ``config_files`` exports, and which it cannot."""
     held = (
         *(ROLES, PRIORITIES, TAGS, "sync", "sync_strict", "sync_standbys", "profile", "watchdog"),
         *("fsync", "checksums", "version", "postgresql", "patroni"),
@@ -51,7 +55,11 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
 def configurations(
     spec: ClusterSpec, patroni_defaults: Mapping[str, object] | None = None, *, metrics: bool = False
 ) -> dict[str, str]:
-    """Return all files of a cluster and its services, with other defaults in each patroni.yml."""
+    """Return the configuration files of a cluster and its services.
+
+    Args:
+        patroni_defaults: Additional defaults for each patroni.yml.
+    """
     files = exports.config_files(spec, metrics=metrics)
     return files | config_files(spec, patroni_defaults) if spec.system == "patroni" else files
 

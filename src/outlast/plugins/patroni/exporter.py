@@ -1,4 +1,4 @@
-"""Patroni as the exporter sees it: is each agent alive, and what do members and leader say in etcd."""
+"""The exporter's probe for Patroni: whether each Patroni is alive, and the cluster state in etcd."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from outlast.plugins.patroni.rest import REST_PORT, PatroniApi
 
 
 class PatroniProbe:
-    """Asks each agent whether it lives, and etcd for the rest: one read for all members."""
+    """Checks each Patroni's liveness endpoint, and gets the state of all members from a single etcd read."""
 
     def __init__(self, config: ExporterConfig) -> None:
         self._config = config
 
     async def sample(self) -> Mapping[str, ManagerSample]:
-        """Return what is known of each node's agent."""
+        """Return a sample of each node's Patroni, by node name."""
         config = self._config
         apis = [PatroniApi(node.name, (node.address, REST_PORT)) for node in config.nodes]
         alive, stored = await asyncio.gather(

@@ -1,4 +1,4 @@
-"""The failures that ``outlast assess`` tries on Patroni."""
+"""The failure modes that ``outlast assess`` tests on Patroni."""
 
 from __future__ import annotations
 
@@ -18,25 +18,28 @@ from outlast.plugins.postgres.servers.settings import server_parameters
 from outlast.systems.assessment import FailureMode
 
 BURST_MB: Final = 64
-"""What the fault ``wal_burst`` writes."""
+"""The amount of WAL that the ``wal_burst`` fault writes."""
 _STALE_QUORUM: Final = "quorum-stale-standby"
 SMALL_LAG_BYTES: Final = 16_384
-"""A limit on a candidate's lag that a few seconds of unconfirmed commits can exceed."""
+"""Below this maximum_lag_on_failover, a few seconds of unreplicated commits can disqualify every standby."""
 
 
 def dynamic_settings(spec: ClusterSpec) -> Mapping[str, object]:
-    """Return what Patroni keeps in the DCS."""
+    """Return the dynamic configuration, which Patroni stores in the DCS."""
     return settings.dynamic_document(spec, settings.timing(spec))
 
 
 def postgresql_setting(spec: ClusterSpec, name: str) -> object:
-    """Return a key of Patroni's section ``postgresql``, or None. A node's own file outranks the DCS."""
+    """Return a setting from Patroni's ``postgresql`` section, or None. The local file overrides the DCS."""
     sections = (PATRONI.of(spec).get("postgresql"), dynamic_settings(spec)["postgresql"])
     return next((one[name] for one in sections if isinstance(one, Mapping) and name in one), None)
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:
-    """Return the mode in force. Patroni waits for fewer standbys when some are lost, and for one at least if strict."""
+    """Return the effective replication mode.
+
+    Patroni waits for fewer standbys when some are lost. In strict mode it always waits for at least one.
+    """
     dynamic = dynamic_settings(spec)
     mode = str(dynamic["synchronous_mode"]).lower()
     standbys = [node for node in sites(spec)[0].nodes if node.role != "primary"]
@@ -60,10 +63,11 @@ class PatroniFailures(FailureCatalog):
         super().__init__(spec, mode)
         self.timing = settings.timing(spec)
         self.loop_s = self.timing.loop_wait
-        # In synchronous mode, Patroni switches over only to a synchronous standby. A failover is as orderly.
+        # In synchronous mode, Patroni switches over only to a synchronous standby. A manual failover shuts
+        # the primary down just as cleanly.
         self.move = "failover" if mode.is_synchronous else "switchover"
         self.standbys = tuple(node for node in sites(spec)[0].nodes if node.role != "primary")
-        # A rewind and a start each take a round of the loop.
+        # A rewind and a start each take one HA cycle.
         self.recovery_s = 20 + 2 * self.timing.loop_wait
 
     def can_fail_over(self) -> bool:
@@ -71,7 +75,10 @@ class PatroniFailures(FailureCatalog):
         return any(settings.may_lead(settings.member_tags(node)) for node in self.standbys)
 
     def candidates(self) -> list[str]:
-        """In synchronous mode, a node with the tag nosync is never promoted."""
+        """Return the standbys that can be promoted. In synchronous mode, nodes tagged nosync cannot.
+
+        If that leaves no standby, the nosync tag is ignored.
+        """
         tagged = {node.name: settings.member_tags(node) for node in self.standbys}
         names = [name for name, tags in tagged.items() if settings.may_lead(tags)]
         return [
@@ -79,15 +86,18 @@ class PatroniFailures(FailureCatalog):
         ] or names
 
     def tolerated_s(self) -> float:
-        """A primary that cannot reach the DCS for retry_timeout demotes itself."""
+        """Return retry_timeout: a primary that cannot reach the DCS for that long demotes itself."""
         return self.timing.retry_timeout
 
     def partition_heal(self) -> float | str:
-        """A primary that still took writes at the failover would go on until Patroni's next round."""
+        """Heal right after the failover. A primary that is still writable then stays so until its next HA cycle."""
         return "after_failover"
 
     def partition(self) -> FailureMode:
-        """The old primary diverges. If Patroni may neither rewind nor erase it, a long wait would be in vain."""
+        """Return the partition failure, with a short recovery wait if the old primary cannot rejoin.
+
+        The old primary diverges, so it can rejoin only if Patroni may rewind it or erase its data directory.
+        """
         failure = super().partition()
         repairs = ("use_pg_rewind", "remove_data_directory_on_diverged_timelines")
         if any(postgresql_setting(self.spec, name) for name in repairs):
@@ -95,7 +105,7 @@ class PatroniFailures(FailureCatalog):
         return replace(failure, drill=replace(failure.drill, recovery_s=self.timing.loop_wait + 5))
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield a Patroni that hangs, one that its packaged unit restarts, and the defeat of quorum commit."""
+        """Yield a hung Patroni, a crashed one that systemd restarts, and the known failures of quorum commit."""
         yield self._manager_hangs()
         yield self.failure(
             "manager-kill",
@@ -111,10 +121,12 @@ class PatroniFailures(FailureCatalog):
             yield self._quorum_stale_standby()
 
     def _manager_hangs(self) -> FailureMode:
-        # The key expires within ttl. The election and the promotion leave a few seconds to write to both nodes.
+        # The leader key expires within ttl. After the election and the promotion, a few seconds remain in
+        # which clients can write to both nodes.
         away_s = self.timing.ttl + 10
         if self.mode.waits and not self.spec.watchdog and self.route is None:
-            # No write is lost, but libpq keeps choosing the old primary. That outage shows only once it is too long.
+            # No write is lost, but libpq keeps choosing the old primary. The fault must outlast the outage
+            # limit for that to be reported.
             away_s = self.timing.ttl + self.failover_s + 5
         failure = self.replaced(
             "manager-hang",
@@ -125,7 +137,11 @@ class PatroniFailures(FailureCatalog):
         return replace(failure, outlasts_limit=not self.spec.watchdog and self.route is None)
 
     def _quorum_orphan(self) -> FailureMode:
-        """The standby loses etcd before the leader key expires, and its own member key outlives the election."""
+        """Return the failure in which Patroni dies on the primary and a standby then loses etcd.
+
+        The partition starts before the leader key expires, but so late that the standby's member key is still
+        there during the election.
+        """
         ttl, loop_wait = self.timing.ttl, self.timing.loop_wait
         cut_s, away_s = max(ttl // 2, ttl - loop_wait - 6), ttl + 14
         failure = self.failure(
@@ -145,7 +161,7 @@ class PatroniFailures(FailureCatalog):
         return self.weakness(failure)
 
     def _quorum_stale_standby(self) -> FailureMode:
-        """Patroni shrinks the quorum to a standby that is still listed as connected, but receives nothing."""
+        """Return the failure in which the quorum shrinks to a standby that seems connected but receives no WAL."""
         stale, away_s = self.candidates()[0], self.failover_s
         others = ",".join(node.name for node in self.standbys if node.name != stale)
         stop_s = START_S + 3
@@ -218,14 +234,14 @@ class PatroniFailures(FailureCatalog):
         return replace(failure, origin="weakness", tolerated=True, needs_manual_recovery=blocked)
 
     def _retained_mb(self) -> float:
-        """Return how much WAL the primary keeps for a standby that is away."""
+        """Return how much WAL the primary retains for a disconnected standby."""
         kept = _megabytes(self.mode.parameters["wal_keep_size"])
         if not postgresql_setting(self.spec, "use_slots"):
             return kept
         return max(kept, _megabytes(self.mode.parameters.get("max_slot_wal_keep_size", "-1")))
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add a known loss that the simulation misses, and the promotion of a standby cluster."""
+        """Add a known data loss that the simulation misses, and the promotion of a standby cluster."""
         yield UntestedItem(
             "A frozen primary resumes after a failover, while no node holds the leader key",
             "this can lose data even in strict mode with a watchdog; test it with outlast drill stale-primary-returns",
@@ -239,7 +255,7 @@ class PatroniFailures(FailureCatalog):
 
 
 def _megabytes(size: str) -> float:
-    """Return a size of WAL in postgresql.conf; infinity for -1, which is no limit."""
+    """Convert a WAL size from postgresql.conf to megabytes. -1 means no limit, and gives infinity."""
     match = re.fullmatch(r"([0-9.]+) *(B|kB|MB|GB|TB)?", size.strip())
     if match is None:
         return float("inf")

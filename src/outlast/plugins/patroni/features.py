@@ -1,6 +1,6 @@
-"""What only some versions of Patroni can do. The others ignore the setting without a word.
+"""Features that only some versions of Patroni have. Other versions silently ignore their settings.
 
-Source: Patroni's release notes, and for what is not released yet its main branch.
+Source: Patroni's release notes, and its main branch for unreleased features.
 """
 
 from __future__ import annotations
@@ -26,10 +26,11 @@ from outlast.systems.programs import ANSWER_TIMEOUT_S, self_description
 
 @dataclass(frozen=True, slots=True)
 class PatroniFeature:
-    """Something that Patroni has from a release on.
+    """A Patroni feature and the first release that has it.
 
-    marker: words in the source of a build that has it before that release. The main branch carries the number of the
-    last release, so its version does not tell.
+    Attributes:
+        marker: A string in the source code of pre-release builds that have the feature. The version cannot
+            identify them, because the main branch carries the number of the last release.
     """
 
     what: str
@@ -58,7 +59,10 @@ STALE_SLOTS_DROPPED: Final = PatroniFeature(
 
 
 def require(spec: ClusterSpec, *features: PatroniFeature) -> None:
-    """Raise UnavailableError unless a cluster's Patroni has these features. A user's build is run to ask it, once."""
+    """Raise UnavailableError unless the cluster's Patroni has these features.
+
+    A user's own build is run once to get its version.
+    """
     for feature in features:
         program = own_program(spec, "patroni")
         release = _release(program)
@@ -74,7 +78,7 @@ def require(spec: ClusterSpec, *features: PatroniFeature) -> None:
 
 
 def features_used(spec: ClusterSpec) -> list[PatroniFeature]:
-    """Return the features that a cluster's settings ask for."""
+    """Return the features that a cluster's settings require."""
     used = {
         FAILOVER_PRIORITY: any("failover_priority" in member_tags(node) for node in spec.nodes),
         NOSTREAM: any(node.tags.get("nostream") for node in spec.nodes),
@@ -91,7 +95,7 @@ def _numbers(release: str) -> list[int]:
 
 @functools.cache
 def _release(program: Path | None) -> str:
-    """Return the version of a build; for None, that of the Patroni installed with Outlast."""
+    """Return the version of a Patroni program, or of the Patroni installed with Outlast if it is None."""
     if program is None:
         return version("patroni")
     printed = self_description(str(program), "--version")
@@ -102,7 +106,10 @@ def _release(program: Path | None) -> str:
 
 @functools.cache
 def package_folder(program: Path | None) -> Path | None:
-    """Return the source directory of a build, or of the installed Patroni. None without a Python beside it."""
+    """Return the package directory of a Patroni program, or of the installed Patroni if it is None.
+
+    Returns None if there is no python3 next to the program that can import Patroni.
+    """
     if program is None:
         module = find_spec("patroni")
         origin = module.origin if module else None

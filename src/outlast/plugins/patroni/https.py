@@ -21,7 +21,10 @@ _WRONG_NAME: Final = (62, 64)
 
 
 def tls_context(given: ApiTls) -> ssl.SSLContext:
-    """Return the context for the given files; patronictl's variables stand in for the others. Raises ConfigError."""
+    """Return a TLS context for the given files. Raises ConfigError.
+
+    Files that were not given are taken from patronictl's environment variables.
+    """
     ca, cert, key, password = (
         os.environ.get(f"PATRONI_CTL_{name}", "")
         for name in ("CACERT", "CERTFILE", "KEYFILE", "KEYFILE_PASSWORD")
@@ -32,14 +35,18 @@ def tls_context(given: ApiTls) -> ssl.SSLContext:
 
 
 def is_tls_failure(error: BaseException | None) -> bool:
-    """Return whether a peer speaks TLS, and one side did not accept the other."""
+    """Return whether the error means that the peer uses TLS, but one side rejected the other."""
     if isinstance(error, ssl.SSLError):
         return getattr(error, "reason", None) not in _NOT_TLS
     return _is_hang_up(error)
 
 
 def _is_hang_up(error: BaseException | None) -> bool:
-    """With TLS 1.3 a client is refused after its handshake, and the alert may be lost in the reset."""
+    """Return whether the peer closed the connection.
+
+    With TLS 1.3, a server rejects a client certificate after the client's handshake has finished, and the
+    alert may be lost in the connection reset.
+    """
     return isinstance(error, ConnectionResetError | BrokenPipeError) or (
         isinstance(error, ConnectionError) and isinstance(error.__cause__, EOFError)
     )

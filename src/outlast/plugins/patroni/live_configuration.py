@@ -1,4 +1,4 @@
-"""What Patroni's REST API shows of a cluster, without its addresses, commands and secrets."""
+"""Reads a cluster's configuration from Patroni's REST API, omitting addresses, commands and secrets."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _POSTGRESQL: Final = (
 )
 _SCRIPTS: Final = ("pre_promote", "before_stop")
 _LEFT_OUT: Final = "left out"
-"""Replaces a value of which the importer only needs to know that it is there."""
+"""A placeholder for values whose presence is all that the importer needs."""
 _UNSEEN: Final[Mapping[Path, str]] = {
     (
         "watchdog",
@@ -42,7 +42,7 @@ _UNSEEN: Final[Mapping[Path, str]] = {
 def take_answers(
     config: Mapping[str, object], members: Mapping[str, Mapping[str, object]], live: LiveConfiguration
 ) -> None:
-    """Take the answer to GET /config, and the members in the answer to GET /cluster."""
+    """Fill ``live`` from the GET /config response and the members of the GET /cluster response."""
     kept = {key: value for key, value in config.items() if key in (*KEYS, "pause") and _is_scalar(value)}
     section, upstream = _mapping(config.get("postgresql")), _mapping(config.get("standby_cluster"))
     kept["postgresql"] = {key: section[key] for key in _POSTGRESQL if _is_scalar(section.get(key))} | {

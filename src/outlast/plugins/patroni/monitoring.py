@@ -1,4 +1,4 @@
-"""Where Prometheus and the exporter find Patroni and its etcd."""
+"""The scrape targets of Patroni and its etcd, for Prometheus and the exporter."""
 
 from __future__ import annotations
 

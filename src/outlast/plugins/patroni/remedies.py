@@ -1,7 +1,7 @@
-"""The changes of settings that ``outlast assess`` tries for a finding on Patroni.
+"""The configuration changes that ``outlast assess`` tries as remedies for a finding on Patroni.
 
-Source: Patroni documentation, "Replication modes", "Watchdog support", "DCS Failsafe Mode" and "Dynamic Configuration
-Settings".
+Source: Patroni documentation, "Replication modes", "Watchdog support", "DCS Failsafe Mode" and "Dynamic
+Configuration Settings".
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ _QUORUM_RISK: Final = (
 
 
 class PatroniRemedies(RemedyCatalog):
-    """Adds the watchdog, the failsafe mode, the timing and pg_rewind."""
+    """Adds Patroni's remedies: the watchdog, failsafe mode, timeouts and pg_rewind."""
 
     def remedies(self) -> tuple[Remedy, ...]:
-        """Name the known losses of quorum commit beside each fix for data loss that keeps it."""
+        """Return the remedies. Data loss remedies that keep quorum commit get a warning about its known losses."""
         is_exposed = self.mode.is_quorum and self.symptom.kind is FindingKind.LOST_WRITES
         return tuple(
             Remedy(one.settings, f"{one.cost} {_QUORUM_RISK}")
@@ -43,7 +43,11 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def for_lost_writes(self) -> Iterator[Remedy]:
-        """Yield synchronous replication first, unless the cluster has it and its Patroni was away."""
+        """Yield remedies for data loss, starting with durable, synchronous commits.
+
+        The watchdog is added if the drill stopped Patroni itself. Strict mode, turning quorum commit off and
+        more synchronous standbys follow. For the stale quorum drill, turning quorum commit off comes first.
+        """
         durable, fences = list(self.durability()), list(self.fences())
         if self.mode.is_quorum and self.symptom.drill.name == _STALE_QUORUM:
             yield together(*durable, self._no_quorum(), *self._against_stalls())
@@ -62,13 +66,13 @@ class PatroniRemedies(RemedyCatalog):
             yield together(*durable, self.more_sync_standbys())
 
     def for_two_writers(self) -> Iterator[Remedy]:
-        """Yield the watchdog, which stops the old primary. A frozen host's watchdog is frozen too."""
+        """Yield the watchdog, which fences the old primary. It cannot help a frozen host, where it freezes too."""
         if self._hits_manager() or not self.hits("host_frozen"):
             yield from self.fences()
         yield from super().for_two_writers()
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Yield what makes a standby eligible."""
+        """Yield changes that make a standby eligible for promotion."""
         lag_bytes = int(str(dynamic_settings(self.spec)["maximum_lag_on_failover"]))
         if self.is_caused_by("lag-limit") or lag_bytes < DEFAULT_LAG_BYTES:
             allowed = DEFAULT_LAG_BYTES if lag_bytes < DEFAULT_LAG_BYTES else 16 * lag_bytes
@@ -114,7 +118,7 @@ class PatroniRemedies(RemedyCatalog):
         yield together(*rewind, clone)
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """Yield the failsafe mode first if the primary only lost the DCS."""
+        """Yield failsafe mode first if the primary lost only the DCS."""
         if self._lost_dcs():
             yield from self._failsafe()
         yield from super().for_slow_recovery()
@@ -136,7 +140,7 @@ class PatroniRemedies(RemedyCatalog):
             yield self._timing(settings.PatroniTiming(ttl, now.loop_wait, retry_timeout), cost)
 
     def advice(self) -> str:
-        """Say when the RTO is below what Patroni can do."""
+        """Return advice, which explains an RTO that is shorter than Patroni's fastest failover."""
         floor_s, rto_s = FASTEST.ttl + ELECTION_S, self.symptom.rto_s
         is_slow = self.symptom.kind is FindingKind.SLOW_RECOVERY
         if is_slow and rto_s is not None and rto_s < floor_s and self._waits_for_ttl():
@@ -147,7 +151,7 @@ class PatroniRemedies(RemedyCatalog):
         return super().advice()
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield the watchdog."""
+        """Yield the watchdog, unless the cluster already has one."""
         if self.spec.watchdog:
             return
         mode = {"patroni.watchdog.mode": "required"} if "watchdog" in PATRONI.of(self.spec) else {}
@@ -158,7 +162,12 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield the longest timing whose outage, ttl + loop_wait + a margin, meets the RTO, and then the shortest."""
+        """Yield timeouts that shorten a failover.
+
+        If a key has to expire, the outage is ttl + loop_wait + a margin. The first remedy has the longest
+        timeouts that meet the RTO, and the second has the shortest that Patroni allows. Otherwise only
+        loop_wait is reduced.
+        """
         target_s, now = self.target_s(), settings.timing(self.spec)
         if target_s is None:
             return
@@ -191,9 +200,10 @@ class PatroniRemedies(RemedyCatalog):
                 yield self._timing(settings.PatroniTiming(ttl, wait, retry_timeout), cost)
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Patroni replaces a synchronous standby when its member key expires or its connection times out.
+        """Yield timeouts that make Patroni replace a lost synchronous standby sooner.
 
-        Quorum commit would avoid the wait, but it can lose committed writes, even with a watchdog.
+        Patroni replaces it when its member key expires or its replication connection times out. Quorum commit
+        would avoid the wait, but it can lose committed writes, even with a watchdog.
         """
         if any(entry.params.get("kind") == "replication-only" for entry in self.faults()):
             yield from self.shorter_sender_timeout()  # the standby keeps its key
@@ -201,7 +211,7 @@ class PatroniRemedies(RemedyCatalog):
         yield from self.shorter_sender_timeout()
 
     def sync_on(self) -> Remedy:
-        """Return synchronous_mode, which Patroni suspends while no standby is left."""
+        """Return the remedy that enables synchronous_mode, which Patroni suspends while there is no standby."""
         return Remedy(
             {"sync": "on", **self._restated("synchronous_mode", True)},
             "Each commit waits for a round trip to a standby. If that standby fails, writes pause for up to "
@@ -210,13 +220,13 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def more_sync_standbys(self) -> Remedy:
-        """Also set synchronous_node_count where the cluster file states it."""
+        """Also update synchronous_node_count if the cluster file sets it."""
         remedy = super().more_sync_standbys()
         restated = self._restated("synchronous_node_count", self.mode.count + 1)
         return Remedy({**remedy.settings, **restated}, remedy.cost)
 
     def parameter(self, name: str, value: str, cost: str) -> Remedy:
-        """Change a parameter in a node's own file if it is stated there, since that outranks the DCS."""
+        """Return a parameter change. If the node's local file sets it, change it there, as it overrides the DCS."""
         own = postgresql_setting(self.spec, "parameters")
         is_own = name in settings.file_parameters(self.spec, self.spec.primary())
         if is_own and isinstance(own, Mapping) and name in own:
@@ -259,7 +269,7 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def _candidate(self) -> Iterator[Remedy]:
-        """Yield the removal of the tags that keep the first standby from leading, if no standby may."""
+        """If no standby can be promoted, yield the tag and priority changes that make the first one eligible."""
         standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
         if not standbys or any(settings.may_lead(settings.member_tags(node)) for _, node in standbys):
             return
@@ -277,7 +287,7 @@ class PatroniRemedies(RemedyCatalog):
         return Remedy(changed, cost)
 
     def _restated(self, name: str, value: object) -> dict[str, object]:
-        """Return the change of one of Patroni's own keys if the cluster file has it, since it outranks ``sync``."""
+        """Return the change to a ``patroni`` setting if the cluster file sets it, since it overrides ``sync``."""
         return {f"patroni.{name}": value} if name in PATRONI.of(self.spec) else {}
 
     def _hits_manager(self) -> bool:
@@ -296,7 +306,10 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def _waits_for_ttl(self) -> bool:
-        """Return whether a key had to expire. After a crash or a switchover, Patroni acts in its next round."""
+        """Return whether recovery waits for a key to expire.
+
+        It does not if only PostgreSQL was killed: Patroni then acts in its next HA cycle.
+        """
         return any(
             entry.fault != "process_kill" or entry.params.get("process") in ("manager", "patroni")
             for entry in self.faults()

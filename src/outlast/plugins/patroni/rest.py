@@ -17,13 +17,13 @@ _UNAUTHORIZED: Final = 401
 _FORBIDDEN: Final = 403
 
 _UNFINISHED: Final = (
-    # It wrote the request to the DCS and saw no new leader (api.py, poll_failover_result).
+    # Patroni wrote the request to the DCS but saw no new leader (api.py, poll_failover_result).
     *(
         f"{action} {result}"
         for action in ("Switchover", "Failover")
         for result in ("status unknown", "failed")
     ),
-    # It stopped the server, which did not come back (ha.py, restart).
+    # Patroni stopped the server, which did not start again (ha.py, restart).
     "restart failed",
     "postgres is still starting",
 )
@@ -41,9 +41,12 @@ def raise_if_unfinished(answer: http.Answer, operation: str) -> None:
 
 
 class MoveRefusedError(ClusterError):
-    """Patroni refused a switchover or failover. needs_login: because it wants a password.
+    """Patroni refused a switchover or failover.
 
-    needs_certificate: because it wants a client certificate, as with ``verify_client: optional``.
+    Attributes:
+        needs_login: It refused because it requires a password.
+        needs_certificate: It refused because it requires a client certificate, as with ``verify_client:
+            optional``.
     """
 
     def __init__(self, action: str, answer: http.Answer) -> None:
@@ -54,13 +57,13 @@ class MoveRefusedError(ClusterError):
 
 @dataclass(frozen=True, slots=True)
 class PatroniApi:
-    """The API of one node.
+    """The REST API of one node.
 
     Attributes:
         at: A URL, or an address and a port.
-        login: The user and password to send.
-        dialer: Connects to the address, if that cannot be done from this process.
-        tls: For an https URL; by default the system's authorities are trusted.
+        login: The user name and password to send.
+        dialer: Opens the connection if this process cannot reach the address directly.
+        tls: The context for an https URL. By default, the system's certificate authorities are trusted.
     """
 
     node: str
@@ -90,22 +93,22 @@ class PatroniApi:
             raise ConnectionError(str(error)) from error
 
     async def is_alive(self, timeout_s: float) -> bool:
-        """Return whether the liveness check passes. It is the cheapest request: no query stands behind it."""
+        """Return whether the liveness check passes. This is the cheapest request, because it runs no SQL query."""
         try:
             return (await self.request("GET", "/liveness", timeout_s=timeout_s)).status == 200
         except OSError:
             return False
 
     async def move(self, action: str, timeout_s: float, **nodes: str | None) -> None:
-        """Ask for a ``switchover`` or ``failover``, and return when Patroni has finished it.
+        """Request a ``switchover`` or ``failover``, and return when Patroni has finished it.
 
         Args:
-            nodes: The ``leader`` and the ``candidate``, as Patroni names them.
+            nodes: The Patroni member names of the ``leader`` and the ``candidate``.
 
         Raises:
-            MoveRefusedError: Patroni refused.
-            StalledError: It accepted, and did not finish.
-            ClusterError: It did not answer. The cause is the OSError.
+            MoveRefusedError: Patroni refused the request.
+            StalledError: Patroni accepted the request but did not finish it.
+            ClusterError: Patroni did not respond. The cause is the OSError.
         """
         wanted = {role: node for role, node in nodes.items() if node is not None}
         try:

@@ -1,4 +1,4 @@
-"""The servers of a Patroni cluster: what they and etcd show, and how their processes are started and asked."""
+"""The nodes of a Patroni cluster: probing their state, starting and stopping them, and calling their APIs."""
 
 from __future__ import annotations
 
@@ -31,14 +31,20 @@ from outlast.systems.wait import wait_for
 PROCESS: Final = "patroni"
 WATCHDOG: Final = "watchdog"
 MEMBER_FILE: Final = "patroni.yml"
-"""A member's own settings, as JSON."""
+"""A member's local configuration file. It is written as JSON, which is valid YAML."""
 
 STOP_TIMEOUT_S: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """What one node showed: its server's own view, who streams from it, its manager's word; None: no answer."""
+    """The result of probing one node.
+
+    Attributes:
+        server: PostgreSQL's own state, or None if it did not respond.
+        standbys: The standbys that stream from this node.
+        manager: The GET /patroni response, or None if Patroni did not respond.
+    """
 
     server: views.ServerView | None
     standbys: tuple[views.StandbyView, ...]
@@ -46,7 +52,7 @@ class Look:
 
 
 class PatroniServers(OperableServers):
-    """PostgreSQL nodes under Patroni, with the etcd members that hold the leader's key."""
+    """PostgreSQL nodes under Patroni, with the etcd members that store the leader key."""
 
     _config_files = (
         *OperableServers._config_files,
@@ -64,10 +70,10 @@ class PatroniServers(OperableServers):
         """The site that takes writes."""
         return sites(self.spec)[0]
 
-    # looking
+    # Observing the cluster
 
     async def view(self) -> ClusterView:
-        """Return what every node shows now, all asked at once."""
+        """Probe all nodes and etcd members concurrently, and return the cluster's current state."""
         looks, members, leader, synchronous = await asyncio.gather(
             asyncio.gather(*(self._look(node) for node in self.spec.nodes)),
             asyncio.gather(*(etcd.is_healthy(self.lab, member) for member in self.spec.dcs)),
@@ -95,17 +101,17 @@ class PatroniServers(OperableServers):
         return ClusterView(not missing, primary, tuple(nodes), missing, paused)
 
     async def dcs_leader(self) -> str | None:
-        """Return the etcd member that leads."""
+        """Return the name of the etcd leader."""
         return await etcd.leader(self.lab, self.site.dcs)
 
     def dcs_cluster(self) -> Cluster:
         """Return the etcd members of the site that takes writes, as a cluster of their own."""
-        from outlast.plugins.etcd._dcs import EtcdDcs  # here: only the consensus suite needs it
+        from outlast.plugins.etcd._dcs import EtcdDcs  # imported lazily: only the consensus suite needs it
 
         return EtcdDcs(self, self.site.dcs, self.start_etcd)
 
     async def leader_record(self) -> str | None:
-        """Return who holds the leader's key in etcd. Raises ConnectionError when etcd does not answer."""
+        """Return the holder of the leader key in etcd. Raises ConnectionError if etcd does not respond."""
         return await etcd.get(self.lab, self.site.dcs, self.site.key("leader"))
 
     def health_check(self, role: Role) -> HealthCheck:
@@ -120,29 +126,29 @@ class PatroniServers(OperableServers):
         logs = {"patroni": folder / "log/patroni.log", "postgresql": server.log_file(folder)}
         return {**logs, "watchdog": folder / "log/watchdog.log"} if self.spec.watchdog else logs
 
-    # processes
+    # Processes
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
-        """Return what Patroni, the server and its clients read on a node's host."""
+        """Return the files that Patroni, PostgreSQL and its clients read on a node's host."""
         document = settings.member_document(self.spec, node, postgres_of(self.spec), self.credentials, host)
         if self.spec.backup:
             document = settings.merge(settings.backup_document(node_command(self.lab, host)), document)
         return {
             **super().node_files(node, host),
             **hostnames.resolver_files(self.spec),
-            # JSON is YAML too, and leaves no word to be read as something else: "on", "0600".
+            # JSON is valid YAML, and it quotes every string, so "on" and "0600" keep their type.
             MEMBER_FILE: json.dumps(document, indent=1).encode(),
             settings.NODE_CONF: settings.node_conf(node).encode(),
         }
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return what process_ids can find on a node."""
+        """Return the process names that ``process_ids`` accepts for a node."""
         return (
             (etcd.PROCESS,) if any(node == member.name for member in self.spec.dcs) else (PROCESS, POSTGRES)
         )
 
     async def start_node(self, node: str) -> None:
-        """Start what belongs on a node and does not run there; nothing on one in maintenance."""
+        """Start a node's Patroni or etcd, unless it is already running or the node is in maintenance."""
         if maintenance.is_out(self.lab.hosts[node]):
             return
         for member in self.spec.dcs:
@@ -162,7 +168,11 @@ class PatroniServers(OperableServers):
         await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=env)
 
     async def start_patroni(self, node: str) -> None:
-        """Start Patroni on a node, as a fork of its host's init, which has imported it already."""
+        """Start Patroni on a node, after its watchdog if it has one.
+
+        Unless the user supplied a build, Patroni is forked from the host's init, which has already imported
+        it.
+        """
         host = self.lab.hosts[node]
         await hostnames.use_resolver_files(self.spec, host)
         if self.spec.watchdog and not await self.process_ids(node, WATCHDOG):
@@ -192,21 +202,21 @@ class PatroniServers(OperableServers):
         )
 
     async def stop_node(self, node: str) -> None:
-        """Stop Patroni on a node in order; it stops its server, and first gives up being the synchronous standby."""
+        """Stop Patroni on a node cleanly. It first gives up the synchronous standby role, then stops PostgreSQL."""
         if not self.lab.hosts[node].is_on:
             return
         await self.end_processes(node, PROCESS, self.process_names(node), STOP_TIMEOUT_S)
 
-    # asking the manager
+    # Patroni's REST API
 
     async def rest(
         self, node: str, method: str, path: str, body: object = None, *, timeout_s: float = LOOK_TIMEOUT_S
     ) -> http.Answer:
-        """Ask Patroni on a node. Raises OSError when it does not answer."""
+        """Send a request to a node's REST API. Raises OSError if it does not respond."""
         return await self.api(node).request(method, path, body, timeout_s=timeout_s)
 
     async def _refusal(self, node: str, method: str, path: str, body: object, timeout_s: float) -> str:
-        """Send a request to Patroni, and return why it did not succeed; "" if it did."""
+        """Send a request to Patroni. Return why it failed, or "" if it succeeded."""
         try:
             answer = await self.rest(node, method, path, body, timeout_s=timeout_s)
         except OSError as error:
@@ -221,17 +231,17 @@ class PatroniServers(OperableServers):
         return PatroniApi(node, (address, settings.REST_PORT), login, http.Secured(self.lab))
 
     async def manager(self, node: str) -> http.Answer | None:
-        """Return what Patroni on a node says of itself; None when it does not answer."""
+        """Return a node's GET /patroni response, or None if Patroni does not respond."""
         try:
             return await self.rest(node, "GET", "/patroni")
         except OSError:
             return None
 
-    # parts
+    # Helpers
 
     async def _look(self, node: NodeSpec) -> Look:
         host = self.lab.hosts.get(node.name)
-        # It may have no host or port: when adding or removing it was cut short.
+        # A node may lack a host or a port if adding or removing it was interrupted.
         if host is None or not host.is_on or node.name not in self.lab.published:
             return Look(None, (), None)
         (shown, standbys), manager = await asyncio.gather(
@@ -240,7 +250,7 @@ class PatroniServers(OperableServers):
         return Look(shown, standbys, manager)
 
     async def sync_record(self) -> str:
-        """Return the synchronous standbys as Patroni's store names them, "" while there are none."""
+        """Return the comma-separated synchronous standbys recorded in etcd, or "" if none can be read."""
         try:
             record = await etcd.get(self.lab, self.site.dcs, self.site.key("sync"))
             return str(json.loads(record or "{}").get("sync_standby") or "")
@@ -261,9 +271,10 @@ class PatroniServers(OperableServers):
 
     @staticmethod
     def told_of_standbys(looks: Mapping[str, Look], primary: str) -> dict[str, views.StandbyView]:
-        """Return what the primary says of its standbys and, of those of a cascade, what the standby before them says.
+        """Return each standby's replication state, as its upstream server reports it.
 
-        A cascade's lag in bytes is the one behind the primary, and nobody waits for its commits.
+        The lag of a cascading standby is measured from the primary, and such a standby is always
+        asynchronous.
         """
         written = looks[primary].server
         told: dict[str, views.StandbyView] = {}
@@ -283,13 +294,13 @@ class PatroniServers(OperableServers):
         return replace(view, healthy=True) if from_archive and state in settings.FOLLOWING else view
 
     def _missing(self, nodes: list[NodeView], primary: str | None, synchronous: str) -> str:
-        """Say what keeps the cluster from being whole; "" when nothing does."""
+        """Return why the cluster is not healthy, or "" if it is."""
         archived = {node.name for node in self.spec.nodes if node.tags.get("nostream")}
         streamed = [node for node in nodes if node.name not in archived or not node.healthy]
         if missing := self.missing(streamed, primary):
             return missing
         if self.spec.sync != "off" and len(self.spec.nodes) > 1 and not synchronous:
-            # The store's word is the one that decides who may be promoted.
+            # The record in etcd determines which standby may be promoted.
             return "Patroni has not recorded its synchronous standby yet"
         return ""
 

@@ -1,5 +1,7 @@
-"""What Patroni is told. Source: Patroni documentation, "YAML Configuration Settings" and "Dynamic
-Configuration Settings"."""
+"""Builds and validates Patroni's configuration.
+
+Source: Patroni documentation, "YAML Configuration Settings" and "Dynamic Configuration Settings".
+"""
 
 from __future__ import annotations
 
@@ -37,16 +39,19 @@ REST_USER: Final = "patroni"
 SWITCH_TAGS: Final = ("nofailover", "noloadbalance", "clonefrom", "nosync", "nostream")
 PRIORITY_TAGS: Final = ("failover_priority", "sync_priority")
 FOLLOWING: Final = ("running", "streaming", "in archive recovery")
-"""States of a standby in order. Source: Patroni documentation, "Patroni REST API", GET /patroni."""
+"""The states of a healthy standby. Source: Patroni documentation, "Patroni REST API", GET /patroni."""
 
 FAILOVER_MARGIN_S: Final = 5.0
 WATCHDOG_MARGIN_S: Final = 5
-"""The watchdog fires this long before the leader's key expires: Patroni's own default."""
+"""The watchdog fires this long before the leader key expires. This is Patroni's default."""
 WATCHDOG_PIPE: Final = "watchdog"
 
 NODE_CONF: Final = "node.conf"
-"""Included by a node's postgresql.conf: its name. As a parameter of Patroni's it would cost each node a reload and a
-second's pause at the start, because servers do not list settings like ours in pg_settings, where Patroni looks."""
+"""The file that sets a node's name. The node's postgresql.conf includes it.
+
+Passing the name through Patroni would cost each node a reload and a one-second pause at startup, because
+Patroni compares its parameters with pg_settings, which does not list custom settings.
+"""
 
 STANDBY_SLOTS: Final = "synchronized_standby_slots"
 
@@ -55,7 +60,10 @@ Document = dict[str, object]
 
 @dataclass(frozen=True, slots=True)
 class PatroniTiming:
-    """Seconds. Patroni holds ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3, loop_wait + 2 × retry_timeout ≤ ttl."""
+    """Patroni's timeouts, in seconds.
+
+    Patroni enforces ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3 and loop_wait + 2 × retry_timeout ≤ ttl.
+    """
 
     ttl: int
     loop_wait: int
@@ -89,14 +97,14 @@ DYNAMIC_KEYS: Final = frozenset(
         "standby_cluster",
     )
 )
-"""Settings that Patroni keeps in the DCS. ``postgresql`` may stand in both places; a node's own file wins."""
+"""The settings that Patroni keeps in the DCS. ``postgresql`` may be in both places, and the local file wins."""
 
 _OTHER_STORES: Final = ("consul", "etcd", "exhibitor", "kubernetes", "raft", "zookeeper")
 _PROBED: Final = {"etcd3": ("host", "hosts"), "postgresql": ("listen", "data_dir", "bin_dir", "bin_name")}
-"""What Patroni's validator checks by connecting or by running a program. It probes ``restapi`` too."""
+"""The settings that Patroni's validator checks by connecting or running a program, as it does ``restapi``."""
 
 BRING_UP_TIMING: Final = TIMINGS["fast"]
-"""While a cluster is brought up the loop is short, whatever the profile: less waiting for the next round."""
+"""The timing during startup, whatever the profile. A short loop_wait means less waiting for each HA cycle."""
 
 
 def health_check(role: Role) -> HealthCheck:
@@ -105,7 +113,7 @@ def health_check(role: Role) -> HealthCheck:
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return what the settings promise: the leader's key expires, a round of the loop passes, a promotion."""
+    """Return the longest expected outage: leader key expiry, one HA cycle and a margin for the promotion."""
     pace = timing(spec)
     return OutageModel(
         pace.ttl + pace.loop_wait + FAILOVER_MARGIN_S,
@@ -114,7 +122,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def timing(spec: ClusterSpec) -> PatroniTiming:
-    """Return the timing of a cluster: the person's own ``patroni`` settings over the profile's."""
+    """Return a cluster's timeouts. The user's ``patroni`` settings override the profile's."""
     profile = asdict(TIMINGS[spec.profile])
     return PatroniTiming(
         **{key: int(str(PATRONI.of(spec).get(key, value))) for key, value in profile.items()}
@@ -122,7 +130,10 @@ def timing(spec: ClusterSpec) -> PatroniTiming:
 
 
 def illegal_timing(spec: ClusterSpec) -> str:
-    """Say what Patroni would silently raise, because then nothing it promises would hold; "" when all is legal."""
+    """Return an error message if Patroni would silently change the timeouts, or "" if they are valid.
+
+    The expected outage would be wrong if Patroni ran with different values.
+    """
     try:
         pace = timing(spec)
     except ValueError:
@@ -141,21 +152,21 @@ def _words(timing: Mapping[str, int]) -> str:
 
 
 def refused_settings(spec: ClusterSpec) -> str:
-    """Return what Patroni's own validator says against the settings of ``patroni``, "" when it takes them.
+    """Return the errors that Patroni's own validator finds in the ``patroni`` section, or "".
 
-    Source: ``patroni --validate-config``, of which this is the part that looks at no machine.
+    This is the part of ``patroni --validate-config`` that neither opens connections nor runs programs.
     """
     if not PATRONI.of(spec):
         return ""
     for store in _OTHER_STORES:
         if store in PATRONI.of(spec):
             return f"patroni.{store} cannot be used, because this lab runs its own etcd3; remove the section"
-    with kept_umask():  # 0.15 s, for those who set something
+    with kept_umask():  # the import takes 0.15 s, so it is skipped if nothing is set
         from patroni.validator import schema
 
     dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
     own = {key: value for key, value in PATRONI.of(spec).items() if key not in DYNAMIC_KEYS}
-    asked = deepcopy(merge({"bootstrap": {"dcs": dynamic}}, own))  # it writes into what it looks at
+    asked = deepcopy(merge({"bootstrap": {"dcs": dynamic}}, own))  # the validator mutates its input
     asked.pop("restapi", None)
     for name, keys in _PROBED.items():
         if isinstance(section := asked.get(name), Mapping):
@@ -181,9 +192,10 @@ def _is_set(settings: Mapping[str, object], path: str) -> bool:
 
 
 def illegal_tags(spec: ClusterSpec) -> str:
-    """Say which tags cannot be followed as written, where Patroni would go on without a word; "" when all can.
+    """Return an error message for tags that Patroni would silently fail to honour, or "".
 
-    Source: Patroni documentation, "YAML Configuration Settings", Tags.
+    Conflicting synchronous settings are reported too. Source: Patroni documentation, "YAML Configuration
+    Settings", Tags.
     """
     names = {node.name for node in spec.nodes}
     for node in spec.nodes:
@@ -214,16 +226,16 @@ def illegal_tags(spec: ClusterSpec) -> str:
 
 
 def node_conf(node: NodeSpec) -> str:
-    """Return the file that tells a node's server its name."""
+    """Return the contents of ``NODE_CONF`` for a node."""
     return f"{NODE_SETTING} = {quote(node.name)}\n"
 
 
 def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
-    """Return the part of the configuration that lives in the DCS, the person's own settings last."""
+    """Return the dynamic configuration. User settings override the defaults, and ``pace`` overrides both."""
     parameters = server_parameters(spec)
     parameters.pop("cluster_name")  # Patroni sets it itself, to the scope
     parameters.pop("unix_socket_directories")
-    section = PATRONI.of(spec).get("postgresql")  # Patroni ignores its use_slots in a node's own file
+    section = PATRONI.of(spec).get("postgresql")  # Patroni ignores use_slots in a local file
     use_slots = section.get("use_slots", True) if isinstance(section, Mapping) else True
     document: Document = {
         "maximum_lag_on_failover": 1048576,
@@ -243,14 +255,15 @@ def may_lead(tags: Mapping[str, object]) -> bool:
 
 
 def member_tags(node: NodeSpec) -> Document:
-    """Return the tags of a node: its own, and what its role and its priority come to."""
+    """Return a node's explicit tags, plus those that its role and priority imply."""
     tags: Document = dict(node.tags)
     if node.role == "read-only":
         tags = {"nofailover": True, "nosync": True, **tags}
     if node.priority is not None:
         tags.setdefault("failover_priority", node.priority)
-        if "nosync" not in tags:  # only a synchronous standby is promoted, so this decides who is to be one
-            # 0 forbids a promotion; commits may wait for such a node all the same, last of all.
+        # only a synchronous standby is promoted, so the priority must also select that standby
+        if "nosync" not in tags:
+            # Priority 0 forbids promotion, but the node may still be the synchronous standby of last resort.
             tags.setdefault("sync_priority", max(1, node.priority))
     return tags
 
@@ -307,15 +320,16 @@ def node_document(
 
 
 def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
-    """Return the parameters that Patroni takes from a node's own file, where they outrank those in the DCS.
+    """Return the PostgreSQL parameters that Patroni takes from a node's local file, overriding the DCS.
 
-    Source: Patroni documentation, "PostgreSQL parameters controlled by Patroni": those it reads in the DCS alone.
+    Parameters that Patroni reads only from the DCS are left out. Source: Patroni documentation, "PostgreSQL
+    parameters controlled by Patroni".
     """
     section = PATRONI.of(spec).get("postgresql")
     given = section.get("parameters") if isinstance(section, Mapping) else None
     if not isinstance(given, Mapping):
         return _standby_slots(spec, node)
-    with kept_umask():  # here: most commands need nothing of Patroni's code
+    with kept_umask():  # imported lazily: most commands do not need Patroni
         from patroni.postgresql.config import ConfigHandler
 
     own = {name: text(value) for name, value in given.items() if name not in ConfigHandler.CMDLINE_OPTIONS}
@@ -323,23 +337,27 @@ def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
 
 def as_run_on(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
-    """Return spec with all the parameters that Patroni gives the server of a node."""
+    """Return ``spec`` with a node's local parameters merged into its PostgreSQL parameters."""
     parameters = {**POSTGRESQL.of(spec).parameters, **file_parameters(spec, node)}
     return POSTGRESQL.replace(spec, replace(POSTGRESQL.of(spec), parameters=parameters))
 
 
 def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
-    """Spell ``synchronized_standby_slots: others`` out. Each node needs its own list: it has no slot for itself."""
+    """Expand ``synchronized_standby_slots: others``. The list differs by node: none has a slot for itself."""
     if POSTGRESQL.of(spec).parameters.get(STANDBY_SLOTS) != "others":
         return {}
-    from patroni.dcs import slot_name_from_member_name  # here: most commands need nothing of Patroni's code
+    from patroni.dcs import slot_name_from_member_name  # imported lazily: most commands do not need Patroni
 
     others = (other.name for other in site_of(spec, node.name).nodes if other.name != node.name)
     return {STANDBY_SLOTS: ",".join(map(slot_name_from_member_name, others))}
 
 
 def backup_document(pgbackrest: str) -> Document:
-    """Return what has a node read the archive, and restore the last backup when it or its whole cluster has no data."""
+    """Return the pgBackRest settings for patroni.yml.
+
+    With them, a node reads WAL from the archive, and restores the latest backup if it or the entire cluster
+    has no data.
+    """
     recovery = {"restore_command": f"{pgbackrest.replace('%', '%%')} archive-get %f %p"}
     restore = {"command": f"{pgbackrest} restore", "no_params": True}
     return {
@@ -353,7 +371,10 @@ def backup_document(pgbackrest: str) -> Document:
 
 
 def _tls_document(folder: Path) -> Document:
-    """Return what has Patroni verify etcd, its peers and the servers. Its API wants a certificate for any change."""
+    """Return the TLS settings with which Patroni verifies etcd, other members and PostgreSQL.
+
+    The REST API then requires a client certificate for every request that changes something.
+    """
     own, trusted = str(folder / certificates.HOST_PEM), str(folder / certificates.TRUSTED)
     libpq = {**certificates.libpq_parameters(folder), "sslcert": own, "sslkey": own}
     return {
@@ -365,12 +386,12 @@ def _tls_document(folder: Path) -> Document:
 
 
 def watchdog_pipe(host: Host) -> Path:
-    """Return the named pipe that stands for a host's watchdog device."""
+    """Return the named pipe that emulates a host's watchdog device."""
     return host.folder / WATCHDOG_PIPE
 
 
 def watchdog_document(spec: ClusterSpec, folder: Path) -> Document:
-    """Return the watchdog's settings. ``required``: a node without a working one may not lead."""
+    """Return the watchdog settings. In ``required`` mode, a node without a working watchdog cannot be leader."""
     if not spec.watchdog:
         return {"mode": "off"}
     return {
@@ -382,7 +403,7 @@ def watchdog_document(spec: ClusterSpec, folder: Path) -> Document:
 
 
 def merge(base: Mapping[str, object], over: Mapping[str, object]) -> Document:
-    """Return base with over's values; mappings are merged, everything else is replaced."""
+    """Return ``base`` updated with ``over``. Mappings are merged recursively, and other values are replaced."""
     merged: Document = dict(base)
     for key, value in over.items():
         below = merged.get(key)

@@ -1,4 +1,4 @@
-"""Which nodes and etcd members form one Patroni cluster: all of a lab's, unless a zone is a standby cluster."""
+"""Splits a lab into sites, each a Patroni cluster. There is one site unless a zone is a standby cluster."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Site:
 
 
 def sites(spec: ClusterSpec) -> tuple[Site, ...]:
-    """Return the site that takes writes at first, and then the standby cluster if there is one."""
+    """Return the initially writable site, followed by the standby cluster if there is one."""
     if spec.standby_cluster is None:
         return (Site(spec.name, spec.nodes, spec.dcs),)
     zone = spec.zones.get(spec.standby_cluster, ())
@@ -46,7 +46,7 @@ def site_of(spec: ClusterSpec, name: str) -> Site:
 
 
 def illegal_sites(spec: ClusterSpec) -> str:
-    """Say why a standby cluster cannot be laid out so; "" when it can, or there is none."""
+    """Return why the standby cluster's layout is invalid, or "" if it is valid or there is none."""
     if spec.standby_cluster is None:
         return ""
     if not all(site.nodes and site.dcs for site in sites(spec)):

@@ -1,8 +1,9 @@
-"""Two Patroni clusters in one lab, one a standby of the other, and how an operator has them change places.
+"""A primary cluster and a standby cluster in one lab, with switchover and failover between the two sites.
 
-Patroni never promotes a standby cluster by itself, and the two share no etcd. So the operator must keep the old site
-stopped until its configuration says that it follows the new one. Source: Patroni documentation, "Standby cluster" and
-"HA multi datacenter".
+Patroni never promotes a standby cluster by itself, and the sites do not share etcd. The operator must
+therefore keep the old site stopped until it has been reconfigured to follow the new one.
+
+Source: Patroni documentation, "Standby cluster" and "HA multi datacenter".
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
 
 RECORD: Final = "active-site"
-"""In the lab's folder, once the sites have changed places: the scope that takes writes."""
+"""A file in the lab directory that holds the writable site's scope. The first site promotion creates it."""
 FENCED: Final = "fenced-site"
-"""There too, for as long as the other has not been told."""
+"""A marker file in the lab directory. It exists until the old site is reconfigured as a standby cluster."""
 
 
 class TwoSiteCluster(PatroniCluster):
-    """Naming a node of the other site in a switchover or failover promotes that site."""
+    """A cluster with two sites. A switchover or failover to a node of the other site promotes that site."""
 
     @property
     def site(self) -> Site:
@@ -41,7 +42,7 @@ class TwoSiteCluster(PatroniCluster):
         return next(site for site in sites(self.spec) if site != self.site)
 
     async def switchover(self, target: str | None) -> str:
-        """Move the primary without a loss, which across sites takes a whole cluster. Raises ClusterError."""
+        """Switch over without data loss. Across sites, the cluster must be healthy. Raises ClusterError."""
         if target is None or site_of(self.spec, target) == self.site:
             return await super().switchover(target)
         if missing := (await self.view()).missing:
@@ -60,7 +61,11 @@ class TwoSiteCluster(PatroniCluster):
         return leader if leader == target else await super().failover(target)
 
     async def start_node(self, node: str) -> None:
-        """Start a member. Nodes of a fenced site start together, once its etcd is back and has taken the new role."""
+        """Start a node or etcd member.
+
+        The nodes of a fenced site start together, once its etcd has a quorum and the site has been
+        reconfigured as a standby cluster.
+        """
         site, hosts = site_of(self.spec, node), self.lab.hosts
         is_fenced = site != self.site and (self.lab.folder / FENCED).exists()
         if not is_fenced or not operator_log.allows(self.lab.folder, "rejoin"):
@@ -71,7 +76,7 @@ class TwoSiteCluster(PatroniCluster):
             return
         for member in members:
             await super().start_node(member)
-        await self._set_upstream(self.site, None)  # in case the promotion was cut short
+        await self._set_upstream(self.site, None)  # in case the promotion was interrupted
         await self._set_upstream(site, self.site)
         for other in site.nodes:
             detail = f"reconfigured its site as a standby cluster of {self.site.scope}"
@@ -92,7 +97,8 @@ class TwoSiteCluster(PatroniCluster):
             raise ClusterError(
                 f"etcd in the site of {target} is unreachable", hint="check the cluster with `outlast status`"
             )
-        # The primary goes last, so that no standby takes over; a clean shutdown sends all its WAL to the other site.
+        # Stop the primary last, so that no standby takes over. A clean shutdown sends all of its WAL to the
+        # other site.
         names = sorted((node.name for node in old.nodes), key=lambda name: name == primary)
         try:
             for name in names:
@@ -126,7 +132,12 @@ class TwoSiteCluster(PatroniCluster):
         await wait_for(unmet, SYNC_TIMEOUT_S, f"{standby} to receive all WAL from {primary}")
 
     async def _restart_site(self, names: list[str]) -> None:
-        """Give up a change of places. names: the primary last; it must lead again before a standby could."""
+        """Restart the old site after an aborted site promotion.
+
+        Args:
+            names: The site's nodes, with the primary last. They start in reverse order, so that the primary
+                takes the leader key before a standby can.
+        """
         running = [name for name in names if self.lab.hosts[name].is_on]
         for name in running:
             await self.stop_node(name)
@@ -135,7 +146,7 @@ class TwoSiteCluster(PatroniCluster):
             await self._new_leader(None)
 
     async def _set_upstream(self, site: Site, upstream: Site | None) -> None:
-        """Write ``standby_cluster`` straight into a site's etcd, as patronictl does: no Patroni need run."""
+        """Write ``standby_cluster`` directly to a site's etcd, as patronictl does. Patroni need not be running."""
 
         async def unmet() -> str:
             try:

@@ -1,15 +1,16 @@
-"""Brings a Patroni cluster up.
+"""Starts a Patroni cluster.
 
     etcd, import Patroni ─▶ hosts ─┐
     seed ─▶ copies, roles ─────────┴─▶ servers ─▶ Patroni adopts the primary ─▶ and the standbys ─▶ profile
 
-The servers are started by us, while etcd elects. All start from copies of one stopped server, so a standby can follow
-the primary from its first byte and needs no base backup. Patroni then takes over running servers, as its
-documentation converts an existing cluster. It would take seconds more to do the same by itself: it looks once a
-second whether a server that it has started accepts connections.
+Outlast starts the PostgreSQL servers itself while etcd elects a leader. They all start from copies of one
+stopped server (the seed), so the standbys can stream at once and need no base backup. Patroni then adopts the
+running servers, following its documented procedure for converting an existing cluster. Letting Patroni start
+them would take several seconds longer, because it checks only once a second whether a server accepts
+connections.
 
-Patroni leaves a standby that it adopts the parameters that it finds in pg_settings, and does not apply its own. So each
-server starts with those that Patroni would give it.
+When Patroni adopts a standby, it keeps the parameters that it finds in pg_settings instead of applying its
+own. Each server therefore starts with the parameters that Patroni would give it.
 """
 
 from __future__ import annotations
@@ -52,8 +53,11 @@ from outlast.systems.wait import wait_for, wait_for_with_logs
 
 @dataclass(frozen=True, slots=True)
 class PatroniTimeouts:
-    """How long each part of a bring-up may take, seconds. Generous: what comes up in two may take thirty on a busy
-    machine, and a wait ends as soon as it may."""
+    """The timeout of each startup phase, in seconds.
+
+    They are generous, because a step that normally takes 2 s may take 30 s on a busy machine, and each wait
+    ends as soon as its condition holds.
+    """
 
     dcs_s: float = 60.0
     primary_s: float = 120.0
@@ -63,7 +67,7 @@ class PatroniTimeouts:
 TIMEOUTS: Final = PatroniTimeouts()
 SYNC_RECORD_S: Final = 4.0
 
-# All that Patroni imports while it starts, without patroni.__main__ itself, which runs as the program.
+# The modules that Patroni imports at startup, except patroni.__main__, which runs as the program.
 PRELOAD: Final = (
     "patroni.api",
     "patroni.config",
@@ -116,7 +120,11 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return {("patroni", key): f"{value} s" for key, value in asdict(settings.timing(spec)).items()}
 
     def program_defaults(self) -> ProgramDefaults:
-        """Patroni's own wal_keep_size is the lab's. Unlike a lab's, it does not use pg_rewind by default."""
+        """Return the settings whose default in the real programs differs from the lab's.
+
+        Patroni's default wal_keep_size is the same as the lab's. Unlike a lab, Patroni does not use pg_rewind
+        by default.
+        """
         defaults = super().program_defaults()
         del defaults["postgresql", "parameters", "wal_keep_size"]
         defaults["patroni", "postgresql", "use_pg_rewind"] = (False, "Patroni's default")
@@ -128,7 +136,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give it, None when it is sound."""
+        """Return why the spec is invalid on any machine, or None if it is valid."""
         return (
             settings.illegal_timing(spec)
             or settings.refused_settings(spec)
@@ -150,16 +158,16 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return self.illegal(spec)
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> PatroniCluster:
-        """Return the cluster that runs in a lab that was deployed before."""
+        """Return the cluster of a lab that is already deployed."""
         kind = TwoSiteCluster if spec.standby_cluster else UpgradablePatroni
         return kind(lab, spec, credentials.load(lab.folder))
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
-        """Also count ``synchronous_mode`` that the user has set."""
+        """Also return True if the user has set ``synchronous_mode`` directly."""
         return super().may_be_synchronous(spec) or "synchronous_mode" in PATRONI.of(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return what is published, by name: the port on the member's own host."""
+        """Return the ports to publish, by name. Each value is the port on the member's own host."""
         return {
             **{member.name: etcd.CLIENT_PORT for member in spec.dcs},
             **{node.name: POSTGRES_PORT for node in spec.nodes},
@@ -169,7 +177,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         }
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PatroniCluster:
-        """Put the cluster on a fresh lab and return once Patroni leads a primary that takes writes."""
+        """Deploy the cluster on a new lab, and return once Patroni on the primary is the leader."""
         install = postgres_of(spec)
         users = (SUPERUSER, REPLICATOR, settings.REST_USER, spec.user)
         credentials.generate(lab.folder, users)
@@ -188,10 +196,11 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return cluster
 
     async def complete(self, cluster: PatroniCluster, progress: Progress) -> None:
-        """Start Patroni on the other nodes, wait until all is whole, and set the profile's timing."""
+        """Start Patroni on the other nodes, wait until the cluster is healthy, and apply the final timeouts."""
         spec = cluster.spec
         first, *standby_leaders = leaders = [spec.primary(), *(site.nodes[0] for site in sites(spec)[1:])]
-        for leader in standby_leaders:  # Patroni adopts no running standby as one, so it clones the primary
+        # Patroni cannot adopt a running standby as a standby leader, so it clones the primary.
+        for leader in standby_leaders:
             await self._start_leader(cluster, leader.name)
         others = [node.name for node in spec.nodes if node not in leaders]
         progress("waiting for the standbys to join")
@@ -199,7 +208,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         await asyncio.gather(*(self._until_replica(cluster, name) for name in others))
         await asyncio.gather(*(self._keep_custom_parameters(cluster, name) for name in others))
         wanted = settings.timing(spec)
-        # A change of the configuration also wakes the leader, who then names the synchronous standby at once.
+        # A configuration change also wakes the leader, which then selects the synchronous standby at once.
         await self._configure(cluster, first, settings.BRING_UP_TIMING)
         await self._until_sync_recorded(cluster)
         await wait_for_with_logs(
@@ -214,9 +223,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
                 await self._configure(cluster, leader, wanted)
 
     async def _until_sync_recorded(self, cluster: PatroniCluster) -> None:
-        """Give Patroni the two seconds that it takes to name a synchronous standby, asking only etcd meanwhile.
+        """Wait briefly for Patroni to record a synchronous standby, which takes it about two seconds.
 
-        The wait that follows logs in to every server at each poll, and reports what is wrong.
+        This polls only etcd. The health check that follows is more expensive, because it logs in to every
+        server on each poll, and it is the one that reports failures.
         """
         if cluster.spec.sync == "off" or len(cluster.site.nodes) == 1:
             return
@@ -238,7 +248,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     async def _start_hosts(self, cluster: PatroniCluster) -> None:
-        """Start etcd; while it elects, have the lab import Patroni once for all nodes, then switch them on."""
+        """Start etcd. During its election, preload Patroni's modules once for all nodes and power the nodes on."""
         spec, lab = cluster.spec, cluster.lab
         for member in spec.dcs:
             await lab.add_host(member.name, member.address)
@@ -250,10 +260,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             await publish(lab, spec, self.ports(spec), node)
 
     async def _start_servers(self, cluster: PatroniCluster, servers: Mapping[str, PostgresServer]) -> None:
-        """Start all servers from their copies of the seed: the others follow the primary from its first byte."""
+        """Start every server from its copy of the seed. The standbys stream from the primary from the start."""
         from patroni.dcs import (
             slot_name_from_member_name,
-        )  # here: most commands need nothing of Patroni's code
+        )  # imported lazily: most commands do not need Patroni
 
         spec = cluster.spec
         primary = spec.primary()
@@ -271,7 +281,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             for name, slot in slots.items():
                 await servers[name].become_standby_of(primary.address, REPLICATOR, slot)
             await asyncio.gather(*(servers[name].start(self._timeouts.replica_s) for name in slots))
-            # A slot in use survives Patroni's first look, which drops the slots of members it does not know yet.
+            # Patroni's first HA cycle drops the slots of members that it does not know yet, unless the slots
+            # are active.
             await wait_for_with_logs(
                 lambda: not_streaming(connection, slots),
                 self._timeouts.replica_s,
@@ -300,9 +311,9 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     async def _keep_custom_parameters(self, cluster: PatroniCluster, node: str) -> None:
-        """Have Patroni on a standby write the parameters with a dot, which it drops when pg_settings lacks them.
+        """Make Patroni write a standby's custom (dotted) parameters, which it drops if pg_settings lacks them.
 
-        That takes a reload, after which it pauses for a second, so only clusters with such parameters pay for it.
+        This takes a reload, after which Patroni pauses for a second, so it is skipped if there are none.
         """
         spec = settings.as_run_on(cluster.spec, cluster.node(node))
         custom = [name for name in POSTGRESQL.of(spec).parameters if "." in name]
@@ -324,9 +335,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     async def _follows(self, cluster: PatroniCluster, node: str) -> str:
-        """Return "" once Patroni has adopted a running standby, else what it says.
+        """Return "" once Patroni has adopted a running standby, and otherwise the reason to keep waiting.
 
-        Its ``/replica`` answers where load balancers ask whether to send queries, and says 503 for some tags by design.
+        ``/replica`` is not used, because it is meant for load balancers and returns 503 for some tags by
+        design.
         """
         answer = await cluster.manager(node)
         if answer is None:
@@ -334,7 +346,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         role, state = answer.field("role"), answer.field("state")
         if role != "replica" or state not in settings.FOLLOWING:
             return f"Patroni reports role {role} and state {state}"
-        # The leader picks its synchronous standby among the members in etcd, which is written after the API is up.
+        # The leader picks its synchronous standby from the member keys in etcd, and a node writes its key
+        # only after its API is up.
         site = site_of(cluster.spec, node)
         with contextlib.suppress(ConnectionError):
             if await etcd.get(cluster.lab, site.dcs, site.key(f"members/{node}")):
@@ -352,7 +365,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         wanted = {"ttl": timing.ttl, "loop_wait": timing.loop_wait, "retry_timeout": timing.retry_timeout}
 
         async def refused() -> str:
-            """Its API resets connections while it takes in its own first settings, and says 503 before that."""
+            """The API returns 503 at first, and then resets connections while Patroni applies its initial settings."""
             await etcd.check_quota(cluster.lab, cluster.spec)
             return await cluster._refusal(leader.name, "PATCH", "/config", wanted, 10.0)
 
@@ -366,7 +379,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
 
     def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
         """Add the version of the installed Patroni, unless the user's build runs instead."""
-        from importlib.metadata import PackageNotFoundError, version  # here: slow to import
+        from importlib.metadata import PackageNotFoundError, version  # imported lazily: it is slow to import
 
         found = dict(super().installed_versions(spec))
         if self.name not in spec.bin:

@@ -1,4 +1,4 @@
-"""Patroni's rule of timing, which it holds without a word: what is asked for, and what runs."""
+"""Computes the timeouts that Patroni really uses. It silently adjusts values that break its rules."""
 
 from __future__ import annotations
 
@@ -6,14 +6,16 @@ from collections.abc import Mapping
 from typing import Final
 
 DEFAULT_TIMING: Final = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
-"""Patroni's own, and our profile ``default``. Seconds."""
+"""Patroni's defaults in seconds, which are also Outlast's ``default`` profile."""
 
 _LEAST: Final = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 
 
 def effective_timing(asked: Mapping[str, int]) -> dict[str, int]:
-    """Return what Patroni runs with when it is asked for ttl, loop_wait and retry_timeout: it raises what is too small,
-    and lowers what breaks loop_wait + 2 × retry_timeout ≤ ttl.
+    """Return the ttl, loop_wait and retry_timeout that Patroni uses when it is configured with ``asked``.
+
+    Patroni raises values that are below their minimum, and then lowers loop_wait and retry_timeout until
+    loop_wait + 2 × retry_timeout ≤ ttl.
 
     Source: Patroni documentation, "Dynamic Configuration Settings", loop_wait, ttl, retry_timeout.
     """

@@ -1,4 +1,4 @@
-"""The timeout of Patroni that ``outlast tune`` varies, and how long a stall it tolerates."""
+"""The Patroni timeout that ``outlast tune`` varies (ttl), and how long a stall each value tolerates."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from outlast.systems.tuning import Knob, Timing
 
 
 def _timing(spec: ClusterSpec, ttl: int) -> Timing:
-    """The longest retry_timeout that ttl allows costs no outage, and forgives the DCS most."""
+    """Return the settings for a ttl, with the longest retry_timeout that it allows.
+
+    That value tolerates the longest DCS outage, and does not slow down a failover.
+    """
     loop_wait = min(settings.timing(spec).loop_wait, ttl // 2)
     return (
         f"patroni.ttl={ttl}",
@@ -21,7 +24,10 @@ def _timing(spec: ClusterSpec, ttl: int) -> Timing:
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """The leader renews its key every loop_wait, and another node takes an expired one in its next round."""
+    """Return the longest stall of the primary that is always tolerated, and the longest that sometimes is.
+
+    The leader renews its key every loop_wait, and another node takes an expired key in its next HA cycle.
+    """
     timing = settings.timing(spec)
     return timing.ttl - timing.loop_wait, timing.ttl + timing.loop_wait
 

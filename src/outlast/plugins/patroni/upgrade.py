@@ -1,4 +1,4 @@
-"""Moves a Patroni cluster to other programs: node by node, by pg_upgrade, or by logical replication.
+"""Upgrades a Patroni cluster by rolling restart, pg_upgrade or logical replication.
 
 Source: Patroni documentation, "Major Upgrade of PostgreSQL Version"; PostgreSQL manual, pg_upgrade.
 """
@@ -28,15 +28,15 @@ from outlast.systems.wait import wait_for_with_logs, wait_until_ready
 
 NEW_DATA: Final = "data.upgraded"
 STOPPING: Final = "stopping"
-"""On a host whose Patroni may have been told to end: it must not be taken for one that runs."""
+"""A marker file on a host whose Patroni may be shutting down, and so must not be treated as running."""
 ASIDE: Final = "aside"
-"""On a host whose server has every commit and was, or is about to be, taken from its Patroni."""
+"""A marker file on a host whose server has every commit and runs, or is about to run, outside Patroni."""
 REPLICATING: Final = "upgrade-replicates"
-"""In the lab's folder while a publication, a slot or a subscription of an upgrade may exist."""
+"""A marker file in the lab directory, present while an upgrade's publication, slot or subscription may exist."""
 
 
 class UpgradablePatroni(PatroniCluster):
-    """A cluster without a standby cluster. See outlast.plugins.postgres.servers.upgradable.Upgradable."""
+    """A single-site cluster that implements ``outlast.plugins.postgres.servers.upgradable.Upgradable``."""
 
     async def manager_version(self, node: str) -> str:
         """Return the version that a node's Patroni reports."""
@@ -50,7 +50,7 @@ class UpgradablePatroni(PatroniCluster):
         for node in (*standbys, primary):
             if node == primary and standbys:
                 await self.switchover(None)
-                # A Patroni that is stopped while it starts its server leaves that running.
+                # If Patroni is stopped while it starts PostgreSQL, it leaves PostgreSQL running.
                 await wait_until_ready(self, MOVE_TIMEOUT_S)
             await self._stop(node)
             await self._start(node)
@@ -67,18 +67,20 @@ class UpgradablePatroni(PatroniCluster):
         folders = ("-b", str(old.install.bin_dir), "-d", "data", "-D", NEW_DATA)
         await new.utility("pg_upgrade", *folders, "-U", SUPERUSER, "-s", SOCKET_DIR, timeout_s=COPY_TIMEOUT_S)
         shutil.copy(old.data / "pg_hba.conf", copy)
-        # pg_upgrade goes back to timeline 1. To the checkers, writes on an older timeline are a second primary's.
+        # pg_upgrade resets the timeline to 1. The checkers would attribute writes on an older timeline to a
+        # second primary.
         if histories := sorted(old.data.glob("pg_wal/*.history")):
             for history in histories:
                 shutil.copy(history, copy / "pg_wal")
             await new.utility(
                 "pg_resetwal", "-l", f"{histories[-1].stem:0<24}", NEW_DATA, timeout_s=MOVE_TIMEOUT_S
             )
-            # That leaves wal_level=minimal in the control file until the next start, and Patroni starts in recovery.
+            # pg_resetwal leaves wal_level=minimal in the control file until the next start, and Patroni
+            # starts the server in recovery.
             await new.utility("postgres", "--single", "-D", NEW_DATA, "postgres", timeout_s=MOVE_TIMEOUT_S)
 
     async def make_subscriber(self, primary: str, install: PostgresInstall) -> str:
-        """Rebuild a standby that commits do not wait for, if there is one, as a subscriber; return its name."""
+        """Rebuild a standby as a logical subscriber and return its name. An asynchronous standby is preferred."""
         source = self._peer(primary, postgres_of(self.spec))
         if lacking := await source.ask(logical_copy.NOT_REPLICATED):
             raise ClusterError(
@@ -91,7 +93,7 @@ class UpgradablePatroni(PatroniCluster):
             raise ClusterError("cannot upgrade: no standby is eligible for promotion")
         node = min(able, key=synchronous.__contains__)
         (self.lab.folder / REPLICATING).touch()
-        # Patroni drops slots that it does not know, and the copy of each table has one of its own.
+        # Patroni drops unknown slots, and the initial copy of each table uses a slot of its own.
         await self._ignore_slots({"type": "logical"})
         await self._stop(node)
         await self._discard(node)
@@ -105,9 +107,11 @@ class UpgradablePatroni(PatroniCluster):
     async def switch_to_subscriber(
         self, primary: str, subscriber: str, install: PostgresInstall, commit: Callable[[], None]
     ) -> None:
-        """Take the primary aside, let the subscriber catch up, turn the subscription round, and have Patroni lead it.
+        """Make the subscriber the new primary.
 
-        Patroni promotes what it takes over, so the subscriber then writes on a later timeline than the primary did.
+        The old primary is restarted outside Patroni until the subscriber has caught up. The subscription is
+        then reversed, and Patroni takes over the subscriber. Patroni promotes a server that it takes over, so
+        the subscriber writes on a later timeline than the old primary did.
         """
         source = self._peer(primary, postgres_of(self.spec))
         target = self._peer(subscriber, install)
@@ -132,15 +136,15 @@ class UpgradablePatroni(PatroniCluster):
             await self.wait_until_streaming(node)
 
     async def resume_upgrade(self, primary: str) -> None:
-        """Start all nodes with the specified programs; safe to call again.
+        """Start all nodes with the programs that the spec names. This is idempotent.
 
-        A copy by pg_upgrade, or a server that runs aside, is adopted if it has their version, and the other nodes then
-        clone it. Otherwise it is thrown away.
+        A pg_upgrade copy, or a server that runs outside Patroni, is adopted if its major version matches, and
+        the other nodes then clone it. Otherwise it is discarded.
         """
         major = str(postgres_of(self.spec).major)
         copy = self._file(primary, NEW_DATA)
         if copy.exists():
-            await self._kill_strays(primary)  # a pg_upgrade that was cut short leaves its servers running
+            await self._kill_strays(primary)  # an interrupted pg_upgrade leaves its servers running
             if _version(copy) == major:
                 await self.discard_data()
                 copy.rename(copy.with_name("data"))
@@ -165,7 +169,7 @@ class UpgradablePatroni(PatroniCluster):
             await self._ignore_slots()
             (self.lab.folder / REPLICATING).unlink()
 
-    # parts
+    # Helpers
 
     def _others(self, *names: str) -> list[str]:
         return [node.name for node in self.spec.nodes if node.name not in names]
@@ -177,12 +181,12 @@ class UpgradablePatroni(PatroniCluster):
         return LogicalPeer(self.spec, self.node(node), PostgresServer(self.lab.hosts[node], install))
 
     async def _ignore_slots(self, *more: object) -> None:
-        """Have Patroni ignore these slots beside those that the specification names."""
+        """Set Patroni's ``ignore_slots`` to the spec's entries plus ``more``."""
         own = PATRONI.of(self.spec).get("ignore_slots")
         await self.configure({"ignore_slots": [*(own if isinstance(own, list) else ()), *more] or None})
 
     async def _take_over(self, node: str) -> None:
-        """Make a server that runs aside the primary of a cluster that etcd has never heard of."""
+        """Clear the cluster's state in etcd, and make a server that ran outside Patroni the new primary."""
         for other in self._others():
             if await self._runs_patroni(other):
                 await self._stop(other)
@@ -227,7 +231,7 @@ class UpgradablePatroni(PatroniCluster):
     async def _start(self, node: str) -> None:
         if self._file(node, STOPPING).exists():
             await self._stop(node)
-        if (await self.make_host(self.node(node))).is_on:  # which writes its files anew
+        if (await self.make_host(self.node(node))).is_on:  # this also rewrites the node's files
             await self.start_node(node)
 
 

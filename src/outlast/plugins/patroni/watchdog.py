@@ -1,9 +1,12 @@
-"""A watchdog for a host without one: it resets the host when Patroni's keepalives stop.
+"""An emulated watchdog device, which resets the host when Patroni's keepalives stop.
 
-Patroni's ``testing`` driver writes to a named pipe what it would tell /dev/watchdog: ``Ctimeout=N`` sets the time-out
-in seconds, ``V`` disarms, anything else is a keepalive. This program reads the pipe. When an armed time-out passes it
-kills every process of the host but the host's init, the way a hardware watchdog cuts the machine off; what restarts
-the host is whoever heals the fault. Source: Patroni, watchdog/linux.py; Linux watchdog API.
+Patroni's ``testing`` driver writes its watchdog commands to a named pipe instead of /dev/watchdog:
+``Ctimeout=N`` sets the timeout in seconds, ``V`` disarms the watchdog, and anything else is a keepalive. This
+program reads the pipe. If the timeout expires while it is armed, it kills every other process on the host
+except init, much as a hardware watchdog resets the machine. The host's processes are started again when the
+fault is healed.
+
+Source: Patroni, watchdog/linux.py; Linux watchdog API.
 """
 
 from __future__ import annotations
@@ -21,18 +24,18 @@ _TIMEOUT = re.compile(rb"Ctimeout=(\d+)\n")
 
 
 def read_orders(data: bytes, timeout_s: float) -> tuple[bool, float]:
-    """Return (armed, time-out in seconds) after the orders in data."""
+    """Return whether the watchdog is armed, and its timeout in seconds, after the commands in ``data``."""
     for order in _TIMEOUT.finditer(data):
         timeout_s = float(order.group(1))
     return not data.endswith(b"V"), timeout_s
 
 
 def main() -> int:
-    """Guard the host until killed. argv[1] is the pipe's path; it is made when it is not there."""
+    """Create the named pipe at the path in ``argv[1]``, and watch it until killed."""
     pipe = Path(sys.argv[1])
     pipe.unlink(missing_ok=True)
     os.mkfifo(pipe, 0o600)
-    # Open for both ends: Patroni's open never blocks, and its death shows as silence, not as the end of the file.
+    # Open both ends, so that Patroni's open never blocks and its death causes silence instead of EOF.
     fd = os.open(pipe, os.O_RDWR)
     armed, timeout_s, fed = False, 60.0, 0.0
     while True:
