@@ -1,7 +1,7 @@
-"""Alertmanager on a host of the lab: its configuration, and how it is started.
+"""Configures and starts Alertmanager on a lab host.
 
-Every alert goes, alone and at once, to the exporter's ``/alerts``, which writes it down: so a drill can tell when
-it arrived.
+Each alert is sent immediately and ungrouped to the exporter's ``/alerts`` endpoint, which logs it. A drill
+can then tell when the alert arrived.
 """
 
 from __future__ import annotations
@@ -21,7 +21,11 @@ LOG: Final = "log/alertmanager.log"
 
 
 def configuration(receiver: str | None) -> str:
-    """Return alertmanager.yml. receiver: the URL that is told of every alert, None where there is none."""
+    """Return alertmanager.yml.
+
+    Args:
+        receiver: The webhook URL that receives every alert, or None.
+    """
     document = {
         "route": {
             "receiver": "exporter",
@@ -41,7 +45,7 @@ def configuration(receiver: str | None) -> str:
 
 
 async def start(host: Host, text: str) -> None:
-    """Write the configuration and start Alertmanager, alone: it looks for no peers."""
+    """Write the configuration and start Alertmanager with clustering disabled."""
     config = await host.put("alertmanager.yml", text.encode())
     await host.spawn(
         Program(

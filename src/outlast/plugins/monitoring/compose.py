@@ -1,4 +1,4 @@
-"""What watches a cluster, as containers: our exporter, Prometheus, Alertmanager, and Grafana with our dashboards."""
+"""Docker Compose export of the monitoring stack: the exporter, Prometheus, Alertmanager and Grafana."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ GRAFANA_PORT: Final = 3000
 GRAFANA_PASSWORD: Final = "GRAFANA_PASSWORD"
 _GRAFANA: Final = "/etc/grafana"
 _FOREIGN_JOBS: Final = ("postgres",)
-"""What Prometheus asks in a lab alone: a second exporter, whose figures no dashboard shows."""
+"""Jobs that only labs scrape. ``postgres`` is a second exporter, whose metrics no dashboard shows."""
 
 _MODULES: Final = """
 import sys, outlast.plugins.monitoring.exporter.main
@@ -46,7 +46,11 @@ print(*(module.__file__ for module in sys.modules.values() if getattr(module, "_
 
 
 def parts(spec: ClusterSpec, passwords: Mapping[str, str]) -> Parts:
-    """Return what the cluster's services of monitoring bring. passwords: all of the cluster's."""
+    """Return the containers, files and packages of the cluster's monitoring services.
+
+    Args:
+        passwords: The environment variable that holds each of the cluster's passwords, by role.
+    """
     found = {kind: watcher(spec, kind) for kind in ("exporter", "prometheus", "alertmanager", "grafana")}
     containers: dict[str, Container] = {}
     files: dict[str, str] = {}
@@ -95,7 +99,7 @@ def _exporter(service: ServiceSpec, passwords: Mapping[str, str]) -> Container:
 
 
 def _exporter_files(told: config.ExporterConfig, passwords: Mapping[str, str]) -> dict[str, str]:
-    """Return the exporter itself, those modules of ours that it imports, with what it is told."""
+    """Return the exporter's start script, its configuration and the Outlast modules that it imports."""
     root = Path(outlast.__file__).parent.parent
     modules = _modules(root, told.system)
     return {
@@ -107,7 +111,10 @@ def _exporter_files(told: config.ExporterConfig, passwords: Mapping[str, str]) -
 
 
 def _modules(root: Path, system: str) -> list[Path]:
-    """Return the files below root that the exporter imports. Asked of a Python of its own: this one has more."""
+    """Return the Outlast source files that the exporter imports.
+
+    They are listed by a new interpreter, because this one has imported many more.
+    """
     if (owner := EXPORTER_PROBES.plugin_of(system)) is not None and owner not in built_in_plugins():
         raise UnavailableError(
             f"cannot include the exporter probes of plugin {owner.name} in a Compose project",
@@ -133,7 +140,7 @@ def _grafana(service: ServiceSpec) -> Container:
             f"./grafana/{folder}:{_GRAFANA}/{folder}:ro"
             for folder in (PROVISIONING_FOLDER, DASHBOARDS_FOLDER)
         ],
-        # Whoever reaches 127.0.0.1 may look; to change something one logs in as admin.
+        # Anyone who can reach 127.0.0.1 may view the dashboards. Changes require the admin login.
         "environment": {
             "GF_AUTH_ANONYMOUS_ENABLED": "true",
             "GF_SECURITY_ADMIN_PASSWORD": f"${{{GRAFANA_PASSWORD}}}",

@@ -1,4 +1,4 @@
-"""Starts what answers on the dashboards' port: Grafana if there is one, and otherwise the built-in page."""
+"""Starts the dashboard server: Grafana if it is available, and otherwise the built-in page."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def prometheus_absence(spec: ClusterSpec) -> str | None:
 
 
 def description(host: Host) -> str:
-    """Return which of the two serves the dashboards."""
+    """Return a description of the dashboard server, which is Grafana or the built-in page."""
     if not (host.folder / config.FILE).exists():
         return "Grafana; see outlast credentials for the login"
     return f"built-in page; {config.PageConfig.load(host.folder / config.FILE).reason}"
@@ -139,7 +139,7 @@ def _prometheus_address(spec: ClusterSpec) -> str:
 
 
 def _dashboards_for(spec: ClusterSpec) -> list[Dashboard]:
-    """Return the dashboards that this cluster fills: those of its system first, then the general ones."""
+    """Return the dashboards that have data for this cluster: those of its system first, then the general ones."""
     kinds = {service.kind for service in spec.services}
     general = [
         board

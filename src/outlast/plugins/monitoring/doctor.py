@@ -1,4 +1,4 @@
-"""What ``outlast doctor --lab`` checks of Prometheus: whether the dashboards get data."""
+"""The ``outlast doctor --lab`` check of Prometheus: whether the dashboards receive data."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from outlast.systems.base import Cluster, ClusterView
 
 LOOK_TIMEOUT_S: Final = 3.0
 _SAMPLES: Final = 'count by (job) ({job!="", __name__!~"up|scrape_.*"})'
-"""Series of each job but those that Prometheus makes of it even when it gets nothing."""
+"""Counts each job's series, except those that Prometheus generates even for a failed scrape."""
 
 
 async def dashboards(cluster: Cluster, _view: ClusterView) -> list[Problem]:
-    """A Prometheus that gets nothing of what it asks: then a dashboard has nothing to show."""
+    """Return the problems that leave dashboards empty: Prometheus is down, or its scrapes fail or are empty."""
     if not any(
         service.kind == "prometheus" and service.name in cluster.lab.hosts
         for service in cluster.spec.services
@@ -54,7 +54,7 @@ async def _prometheus(cluster: Cluster, service: ServiceSpec) -> list[Problem]:
     jobs: dict[str, bool] = {}
     for target in asked.get("activeTargets", ()):
         job, place = target["labels"].get("job", ""), target.get("scrapeUrl", "")
-        waits = target["health"] == "unknown"  # it has been asked for the first time only just now
+        waits = target["health"] == "unknown"  # the target has not been scraped yet
         jobs[job] = jobs.get(job, False) or waits
         if target["health"] == "down":
             said = f"{service.name} cannot scrape {place}: {target.get('lastError', '')}"
@@ -79,7 +79,7 @@ async def _prometheus(cluster: Cluster, service: ServiceSpec) -> list[Problem]:
 
 
 async def _ask(cluster: Cluster, service: ServiceSpec, path: str) -> Mapping[str, Any]:
-    """Return what Prometheus' API answers. Raises OSError, ValueError for an answer that is none."""
+    """Return the ``data`` of a Prometheus API response. Raises OSError, or ValueError for an invalid response."""
     answer = await http.request(
         cluster.lab, (service.address, prometheus.PORT), "GET", path, timeout_s=LOOK_TIMEOUT_S
     )

@@ -1,4 +1,4 @@
-"""Starts the exporter on its host, with a role of its own in the database, and Debian's exporters beside it."""
+"""Starts Outlast's exporter, with its own database role, and Debian's postgres_exporter on the same host."""
 
 from __future__ import annotations
 
@@ -25,11 +25,14 @@ PORT: Final = config.PORT
 PROCESS: Final = "exporter"
 LOG: Final = "log/exporter.log"
 ROLE: Final = "outlast_monitor"
-"""The exporters' role in the database: a member of pg_monitor, which may look and not touch."""
+"""The exporters' database role. It is a member of pg_monitor, which can read statistics but not change data."""
 
 
 async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
-    """Start what does not run. The first time the role is made, which needs a primary; raises ClusterError without."""
+    """Start the exporters that are not running.
+
+    The first start creates the database role, and raises ClusterError if there is no primary.
+    """
     spec = cluster.spec
     has_servers = isinstance(cluster, HasServers) and spec.traits.has_servers
     told = config_for(spec, cluster.lab.name, host.address, host.folder / credentials.PASSFILE)
@@ -39,7 +42,7 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
         lines += [f"*:*:*:{user}:{cluster.credentials.password(user)}" for user in told.probe_users]
         await host.put(credentials.PASSFILE, "".join(f"{line}\n" for line in lines).encode())
         await host.put(postgres_exporter.PASSWORD_FILE, password.encode())
-        await host.put(POINTER, b"")  # asks runs to say here where they are
+        await host.put(POINTER, b"")  # runs write their location to this file if it exists
     if PROCESS not in running:
         path = await host.put(config.FILE, told.to_json())
         argv = ["outlast.plugins.monitoring.exporter.main:main", str(path)]
@@ -51,7 +54,12 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
 
 
 def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> ExporterConfig:
-    """Return what the exporter of a cluster is told. lab: its name in the figures; passfile: its own password."""
+    """Return the configuration of a cluster's exporter.
+
+    Args:
+        address: The address on which the exporter listens.
+        passfile: The libpq password file that the exporter uses.
+    """
     common = ExporterConfig(
         lab=lab,
         system=spec.system,
@@ -77,7 +85,7 @@ def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> Exp
 
 
 async def _make_role(cluster: Cluster) -> str:
-    """Make the exporters' role on the primary and return its password."""
+    """Create the exporters' role on the primary and return its password."""
     known = credentials.load(cluster.lab.folder)
     password = credentials.generate(cluster.lab.folder, [*known.passwords, ROLE]).password(ROLE)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
@@ -88,7 +96,7 @@ async def _make_role(cluster: Cluster) -> str:
         there = await connection.execute("SELECT 1 FROM pg_roles WHERE rolname = %s", (ROLE,))
         if await there.fetchone() is None:
             await connection.execute(f"CREATE ROLE {ROLE} LOGIN IN ROLE pg_monitor".encode())
-        # ALTER ROLE takes no parameter.
+        # ALTER ROLE does not accept bind parameters.
         await connection.execute(f"ALTER ROLE {ROLE} PASSWORD {literal(verifier(password))}".encode())
     finally:
         await connection.close()

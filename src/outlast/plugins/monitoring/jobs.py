@@ -1,4 +1,4 @@
-"""What Prometheus asks in a lab, and whom Alertmanager tells: worked out from the specification alone."""
+"""Derives a lab's Prometheus scrape jobs and its Alertmanager webhook from the cluster spec."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _HAPROXY_METRICS: Final = "haproxy_(server|backend)_.*"
 
 
 def jobs(spec: ClusterSpec) -> list[ScrapeJob]:
-    """Return what Prometheus asks: the exporters, and what has metrics of its own."""
+    """Return the scrape jobs: the exporters, and the programs that serve their own metrics."""
     scraped = []
     addresses = [service.address for service in spec.services if service.kind == "exporter"][:1]
     for address in addresses:
@@ -42,7 +42,7 @@ def jobs(spec: ClusterSpec) -> list[ScrapeJob]:
 
 
 def receiver(spec: ClusterSpec) -> str | None:
-    """Return the URL that Alertmanager tells of every alert, None without an exporter."""
+    """Return the webhook URL to which Alertmanager sends every alert, or None if there is no exporter."""
     address = next((service.address for service in spec.services if service.kind == "exporter"), None)
     return f"http://{address}:{EXPORTER_PORT}/alerts" if address else None
 

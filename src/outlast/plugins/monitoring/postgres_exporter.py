@@ -1,8 +1,9 @@
-"""Debian's prometheus-postgres-exporter, one for each node, with our own queries and nothing else.
+"""Runs Debian's prometheus-postgres-exporter once for each node, with only Outlast's custom queries.
 
-They run on the exporter's host, so that a node's fault does not take its exporter with it, and are asked seldom: the
-figures that alerts rest on come from our exporter. Source: postgres_exporter's README, "Adding new metrics via a
-config file".
+The processes run on the exporter's host, so that a fault on a node does not take its exporter down. They are
+scraped infrequently, because the metrics that alerts depend on come from Outlast's own exporter.
+
+Source: postgres_exporter's README, "Adding new metrics via a config file".
 """
 
 from __future__ import annotations
@@ -33,13 +34,13 @@ PROBE_TIMEOUT_S: Final = 2.0
 
 
 def queries() -> str:
-    """Return our queries, as postgres_exporter reads them. The holdfast command gets each under both names."""
+    """Return the custom queries file. Under the holdfast command, each query also appears under its old name."""
     text = (files("outlast.plugins.monitoring") / "rules" / QUERIES_FILE).read_text()
     return text + text.replace("outlast_pg_", "holdfast_pg_") if is_former_command() else text
 
 
 async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None:
-    """Start an exporter for each node, unless they run, the first at FIRST_PORT. The password is in a file."""
+    """Start one exporter for each node, on consecutive ports from FIRST_PORT, unless they are already running."""
     path = await host.put(QUERIES_FILE, queries().encode())
     if PROCESS not in running:
         for number, node in enumerate(told.nodes):
@@ -69,7 +70,7 @@ async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None
 
 
 async def wait_until_listening(lab: Lab, host: Host, config: ExporterConfig) -> None:
-    """Wait until every node's exporter answers. Raises ClusterError with the end of the log of one that does not."""
+    """Wait until every node's exporter responds. If one does not, raise ClusterError with its log tail."""
     for number, node in enumerate(config.nodes):
         probe = partial(_probe, lab, (host.address, FIRST_PORT + number))
         try:

@@ -1,4 +1,4 @@
-"""Prometheus on a host of the lab: its configuration, and how it is started."""
+"""Configures and starts Prometheus on a lab host."""
 
 from __future__ import annotations
 
@@ -21,19 +21,24 @@ PROCESS: Final = "prometheus"
 LOG: Final = "log/prometheus.log"
 RULES_FILE: Final = "alerts.yml"
 OWN_RULES_FILE: Final = "own-alerts.yml"
-"""A person's own rules, for the length of a drill."""
+"""The user's own rules. The file exists only during a drill."""
 
 SCRAPE_S: Final = 1
 SLOW_SCRAPE_S: Final = 15
 RETENTION_TIME: Final = "24h"
 RETENTION_SIZE: Final = "256MB"
 GO_ENV: Final = {"GOMAXPROCS": "2", "GOGC": "25", "GOMEMLIMIT": "28MiB"}
-"""For Go's programs on a small machine: collect sooner, hold less. The limit is a wish, and no reason to end."""
+"""Makes Go programs collect garbage sooner and use less memory. The limit is soft: exceeding it is not fatal."""
 
 
 @dataclass(frozen=True, slots=True)
 class ScrapeJob:
-    """What Prometheus asks. targets: address:port → labels; keep: a regular expression of metric names, "" for all."""
+    """A Prometheus scrape job.
+
+    Attributes:
+        targets: The labels of each target, by ``address:port``.
+        keep: A regular expression for the metric names to keep, or "" to keep all.
+    """
 
     name: str
     targets: Mapping[str, Mapping[str, str]]
@@ -41,7 +46,7 @@ class ScrapeJob:
     keep: str = ""
 
     def document(self) -> dict[str, object]:
-        """Return it as prometheus.yml holds it."""
+        """Return the job's ``scrape_configs`` entry for prometheus.yml."""
         document: dict[str, object] = {
             "job_name": self.name,
             "scrape_interval": f"{self.interval_s}s",
@@ -57,13 +62,13 @@ class ScrapeJob:
 
 
 def rules() -> str:
-    """Return our alerting rules, as Prometheus reads them."""
+    """Return the text of the built-in alerting rules file."""
     return (files("outlast.plugins.monitoring") / "rules" / RULES_FILE).read_text()
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """An alert of ours. expr: in PromQL. for_s: for how long it must hold."""
+    """A built-in alerting rule. It fires once the PromQL expression ``expr`` has held for ``for_s``."""
 
     name: str
     severity: str
@@ -72,7 +77,7 @@ class Alert:
 
 
 def alerts() -> tuple[Alert, ...]:
-    """Return our alerts, in the order of their file."""
+    """Return the built-in alerts, in file order."""
     groups = YAML(typ="safe", pure=True).load(rules())["groups"]
     return tuple(
         Alert(
@@ -87,14 +92,19 @@ def alerts() -> tuple[Alert, ...]:
 
 
 def configuration(jobs: Sequence[ScrapeJob], alertmanager: str | None) -> str:
-    """Return prometheus.yml, as JSON, which is YAML too. alertmanager: its address:port."""
+    """Return prometheus.yml, written as JSON, which is valid YAML.
+
+    Args:
+        alertmanager: Alertmanager's ``address:port``, or None.
+    """
     document: dict[str, object] = {
         "global": {
             "scrape_interval": f"{SCRAPE_S}s",
             "scrape_timeout": f"{SCRAPE_S}s",
             "evaluation_interval": "1s",
         },
-        "rule_files": [RULES_FILE, OWN_RULES_FILE.replace("alerts", "*")],  # a pattern may match nothing
+        # a glob, so that the file may be absent
+        "rule_files": [RULES_FILE, OWN_RULES_FILE.replace("alerts", "*")],
         "scrape_configs": [job.document() for job in jobs],
     }
     if alertmanager:
@@ -103,7 +113,7 @@ def configuration(jobs: Sequence[ScrapeJob], alertmanager: str | None) -> str:
 
 
 async def start(host: Host, text: str) -> None:
-    """Write the configuration and start Prometheus. What it keeps is bounded in time and size."""
+    """Write the configuration and start Prometheus, with its retention limited by time and size."""
     await host.put(RULES_FILE, rules().encode())
     config = await host.put("prometheus.yml", text.encode())
     await host.spawn(

@@ -1,6 +1,8 @@
-"""Which series a PromQL expression asks for, and whether it can bring anything where some of them are not there.
+"""Finds the selectors in a PromQL expression, and whether missing series make its result always empty.
 
-No evaluation: only as much of the grammar as tells a selector from a function, a keyword and a label.
+The expression is not evaluated. A recursive descent parser reads the tokens once, in linear time, and knows
+only enough grammar to distinguish selectors from functions, keywords and labels.
+
 Source: Prometheus documentation, "Querying basics" and "Operators".
 """
 
@@ -26,25 +28,30 @@ _AGGREGATIONS: Final = (
     *("count", "count_values", "bottomk", "topk", "quantile"),
 )
 _ABSENCE: Final = ("absent", "absent_over_time")
-"""Functions that bring something because there is nothing."""
+"""Functions that return a result precisely when their argument has no series."""
 
 _NAME: Final = re.compile(r"""__name__\s*=\s*["'`]([^"'`]+)["'`]""")
 
 
 @dataclass(frozen=True, slots=True)
 class Selector:
-    """A selector of series. name: of the metric, "" where only labels are matched. text: as it was written."""
+    """A series selector.
+
+    Attributes:
+        name: The metric name, or "" if the selector matches only on labels.
+        text: The selector's source text, without whitespace between tokens.
+    """
 
     name: str
     text: str
 
 
 class PromqlError(ValueError):
-    """An expression that cannot be taken apart."""
+    """An expression that cannot be parsed."""
 
 
 def selectors(expr: str) -> tuple[Selector, ...]:
-    """Return all selectors of an expression, in order, each once. Raises PromqlError."""
+    """Return the distinct selectors of an expression, in order. Raises PromqlError."""
     seen: dict[Selector, None] = {}
 
     def note(selector: Selector) -> bool:
@@ -56,10 +63,13 @@ def selectors(expr: str) -> tuple[Selector, ...]:
 
 
 def lacking(expr: str, is_there: Callable[[Selector], bool]) -> tuple[Selector, ...]:
-    """Return the selectors without whose series an expression brings nothing, ever; () when it may bring something.
+    """Return the missing selectors that make an expression always empty, or () if it can return a result.
 
-    is_there: whether a selector's series exist. ``a or b`` needs only one of them, ``a unless b`` only a, and
-    ``absent(a)`` none. Raises PromqlError.
+    ``a or b`` needs only one of its operands, ``a unless b`` needs only ``a``, and ``absent(a)`` needs none.
+    Raises PromqlError.
+
+    Args:
+        is_there: Returns whether any series matches a selector.
     """
     reader = _ExpressionReader(_tokens(expr), is_there)
     missing = reader.alternatives()
@@ -90,12 +100,15 @@ class _ExpressionReader:
         self._is_there = is_there
 
     def peek(self, ahead: int = 0) -> str | None:
-        """Return the text of a token to come, None at the end."""
+        """Return the text of an upcoming token, or None at the end."""
         place = self._at + ahead
         return self._tokens[place][1] if place < len(self._tokens) else None
 
     def alternatives(self) -> list[Selector]:
-        """Read up to a comma, a closing bracket or the end; returns what is lacking of every alternative."""
+        """Parse ``or`` branches up to a comma, a closing parenthesis or the end.
+
+        Returns the missing selectors of all branches, or an empty list if some branch has none missing.
+        """
         branches: list[list[Selector]] = [[]]
         excluded = False
         while (text := self.peek()) not in (None, ")", ","):
@@ -114,7 +127,7 @@ class _ExpressionReader:
         return [] if whole else [selector for branch in branches for selector in branch]
 
     def _operand(self, word: str) -> list[Selector]:
-        """Read one token and what belongs to it; returns what is lacking of that."""
+        """Parse one token with its arguments or matchers, and return the missing selectors in them."""
         kind, text = self._tokens[self._at]
         if text == "(":
             return self._arguments()
@@ -131,7 +144,7 @@ class _ExpressionReader:
             self._skip_to(")")
             return []
         labels_first = word in _AGGREGATIONS and (following or "").lower() in ("by", "without")
-        if word in _WORDS or labels_first:  # an argument behind labels is an operand of its own
+        if word in _WORDS or labels_first:  # the argument after a label list is parsed as a separate operand
             return []
         if following == "(":
             needed = self._arguments()
@@ -139,7 +152,7 @@ class _ExpressionReader:
         return self._selector(text)
 
     def _arguments(self) -> list[Selector]:
-        """Read a bracket and all that is in it."""
+        """Parse a parenthesized list of expressions, and return their missing selectors."""
         self._at += 1
         selectors = self.alternatives()
         while self.peek() == ",":
@@ -162,7 +175,7 @@ class _ExpressionReader:
         return [] if self._is_there(selector) else [selector]
 
     def _skip_to(self, end: str) -> list[str]:
-        """Pass over everything up to and with a sign; returns the texts."""
+        """Skip tokens up to and including the delimiter ``end``, and return their texts."""
         start = self._at
         while (text := self.peek()) is not None:
             self._at += 1

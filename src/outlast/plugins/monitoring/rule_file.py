@@ -1,4 +1,4 @@
-"""A person's own Prometheus rule file: read, checked, and made ready to be drilled."""
+"""Reads and validates a user's Prometheus rule file, and adapts it for the alerts drill."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.plugins.monitoring.promql import PromqlError, selectors
 from outlast.systems.programs import missing, program
 
 FOR_MAX_S: Final = 5.0
-"""Nobody waits ten minutes for each cause: a longer ``for`` is drilled as this."""
+"""The drill caps each rule's ``for`` at this, so that it does not wait minutes for each cause."""
 
 CHECK_TIMEOUT_S: Final = 20.0
 _UNITS_S: Final = {
@@ -44,7 +44,12 @@ _RULE_KEYS: Final = ("alert", "record", "expr", "for", "keep_firing_for", "label
 
 @dataclass(frozen=True, slots=True)
 class OwnRule:
-    """A rule. name: of the alert or the recorded series. for_s: how long it must hold, as its file says."""
+    """One of the user's rules.
+
+    Attributes:
+        name: The name of the alert or of the recorded series.
+        for_s: The ``for`` duration in the user's file.
+    """
 
     name: str
     is_alert: bool
@@ -53,13 +58,18 @@ class OwnRule:
 
     @property
     def drilled_for_s(self) -> float:
-        """How long it must hold in a drill."""
+        """The ``for`` duration that the drill uses."""
         return min(self.for_s, FOR_MAX_S)
 
 
 @dataclass(frozen=True, slots=True)
 class RuleFile:
-    """A file's rules, in order. drilled: the text that Prometheus is given in a drill."""
+    """A user's rule file.
+
+    Attributes:
+        rules: Its rules, in order.
+        drilled: The rewritten file that Prometheus loads during the drill.
+    """
 
     path: str
     rules: tuple[OwnRule, ...]
@@ -67,7 +77,7 @@ class RuleFile:
 
 
 def read_rule_file(path: str) -> RuleFile:
-    """Return the rules of a Prometheus rule file. Raises ConfigError that names file, key and line."""
+    """Read a Prometheus rule file. Raises ConfigError with the file, key and line of a problem."""
     document = read_document(Path(path))
     groups = document.data.get("groups")
     if not isinstance(groups, list) or not groups:
@@ -89,7 +99,7 @@ def read_rule_file(path: str) -> RuleFile:
 
 
 def _rules_of(document: Document, group: object, number: int) -> list[tuple[OwnRule, dict[str, object]]]:
-    """Return a group's rules, each with what Prometheus is given of it."""
+    """Return a group's rules, each with the rewritten form that Prometheus loads."""
     place = ("groups", number)
     if not isinstance(group, Mapping):
         raise document.error("expected a mapping with the keys name and rules", place)
@@ -143,7 +153,7 @@ def _rule(
 
 
 def _duration_s(value: object) -> float:
-    """Return a duration as Prometheus writes it, 1h30m, in seconds. Raises ValueError."""
+    """Convert a Prometheus duration such as ``1h30m`` to seconds. Raises ValueError."""
     text = str(value).strip()
     if not _DURATION.fullmatch(text):
         raise ValueError(f"{text[:40]!r} is not a duration; expected a value such as 30s, 5m or 1h30m")
@@ -151,7 +161,7 @@ def _duration_s(value: object) -> float:
 
 
 def _check_by_promtool(path: str) -> None:
-    """Have Prometheus's own tool read the file, where it is installed. Raises ConfigError in its words."""
+    """Validate the file with promtool, if it is installed. Raises ConfigError with promtool's message."""
     if missing("promtool"):
         return
     done = subprocess.run(

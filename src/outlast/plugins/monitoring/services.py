@@ -1,4 +1,4 @@
-"""What watches a cluster from hosts of its lab: an exporter, Prometheus, Alertmanager and the dashboards."""
+"""The monitoring services of a lab: the exporter, Prometheus, Alertmanager and the dashboards."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ from outlast.systems.wait import wait_for
 READY_TIMEOUT_S: Final = 20.0
 LOOK_TIMEOUT_S: Final = 2.0
 MONITORING_KINDS: Final = ("exporter", "prometheus", "alertmanager", "grafana")
-"""Services that watch a cluster and are not part of it."""
+"""The services that monitor a cluster and are not part of it."""
 NEEDED: Final[tuple[ServiceKind, ...]] = ("exporter", "prometheus", "alertmanager")
 
 
 class _HttpService(Service):
-    """One program that says over HTTP whether it serves."""
+    """A service that is one program with an HTTP health check."""
 
     role = Role.EXPORTER
     page = ""
@@ -44,13 +44,13 @@ class _HttpService(Service):
     programs: tuple[str, ...] = ()
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Needs its programs, and one cluster that allows plaintext."""
+        """Return why the service cannot run: a program is missing, or the lab has TLS or a standby cluster."""
         if spec.tls or spec.standby_cluster:
             return f"monitoring is not supported with {'tls=on' if spec.tls else 'a standby cluster'}"
         return missing(*self.programs, image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start the program when it does not run, and wait until it answers."""
+        """Start the program if it is not running, and wait until its health check passes."""
         host = cluster.lab.hosts[service.name]
         running = {process.name for process in await host.processes() if process.state != "Z"}
         await self.launch(cluster, host, running)
@@ -63,11 +63,11 @@ class _HttpService(Service):
             raise ClusterError(error.message + (f"\n{log_end}" if log_end else "")) from error
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
-        """Start what does not run on the host. running: names of the processes there."""
+        """Start the service's programs, except those whose process names are in ``running``."""
         raise NotImplementedError
 
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return whether it answers."""
+        """Return whether the health check passes."""
         return not await self._trouble(cluster, service)
 
     async def _trouble(self, cluster: Cluster, service: ServiceSpec) -> str:
@@ -81,7 +81,7 @@ class _HttpService(Service):
 
 
 class ExporterService(_HttpService):
-    """Our exporter and, where it is installed, one of Debian's for each PostgreSQL server."""
+    """Outlast's exporter and, if it is installed, one postgres_exporter for each PostgreSQL server."""
 
     kind = "exporter"
     monitors = True
@@ -126,7 +126,7 @@ async def _not_listening(cluster: Cluster, target: str) -> str:
 
 
 class PrometheusService(_HttpService):
-    """Prometheus, with our alerting rules."""
+    """Prometheus, with the built-in alerting rules."""
 
     kind = "prometheus"
     monitors = True
@@ -138,7 +138,7 @@ class PrometheusService(_HttpService):
     examinations = on_demand(".doctor:EXAMINATIONS")
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
-        """Start Prometheus; it asks what the spec has."""
+        """Start Prometheus with the cluster's scrape jobs."""
         if prometheus.PROCESS not in running:
             manager = watcher(cluster.spec, "alertmanager")
             there = manager is not None and missing(alertmanager.PROGRAM, image=host.image) is None
@@ -147,7 +147,7 @@ class PrometheusService(_HttpService):
 
 
 class AlertmanagerService(_HttpService):
-    """Alertmanager: tells the exporter, and whom the person wants told."""
+    """Alertmanager, which sends every alert to the exporter."""
 
     kind = "alertmanager"
     monitors = True
@@ -174,7 +174,7 @@ class GrafanaService(_HttpService):
     builds = (grafana.PROGRAM,)
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Refuse a Grafana that the user specified and that would not run, or would have no data."""
+        """Return an error if the user specified a Grafana that would not run or would have no data."""
         if self.kind not in spec.bin:
             return None
         try:
@@ -191,7 +191,7 @@ class GrafanaService(_HttpService):
             await dashboard_service.start(cluster, host, partial(self._trouble, cluster, service))
 
     def page_line(self, cluster: Cluster, service: ServiceSpec, url: str) -> str:
-        """Add which of the two serves the dashboards."""
+        """Return the line that shows the URL, and whether Grafana or the built-in page serves it."""
         return f"dashboards: {url} ({dashboard_service.description(cluster.lab.hosts[service.name])})"
 
 
@@ -201,5 +201,5 @@ def watcher(spec: ClusterSpec, kind: str) -> ServiceSpec | None:
 
 
 def with_monitoring(spec: ClusterSpec, *more: ServiceKind) -> ClusterSpec:
-    """Return a specification that has an exporter, Prometheus, Alertmanager and more; those it has stay as they are."""
+    """Return the spec with an exporter, Prometheus, Alertmanager and ``more`` added where they are missing."""
     return with_kinds(spec, (*NEEDED, *more))

@@ -1,4 +1,4 @@
-"""What a system tells Prometheus and the exporter about its members."""
+"""Lets a system add its members to the scrape jobs and to the exporter's configuration."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ class SystemMonitoring:
     """How a system is monitored.
 
     Attributes:
-        jobs: Returns the members that serve metrics of their own.
-        exporter_config: Adds the members that the system's probes ask to the exporter's configuration.
+        jobs: Returns scrape jobs for the members that serve their own metrics.
+        exporter_config: Adds the members that the system's probes query to the exporter's configuration.
     """
 
     jobs: Callable[[ClusterSpec], Sequence[ScrapeJob]] = lambda _spec: ()

@@ -1,6 +1,7 @@
-"""What each alert is for, made to happen: causes on a running cluster, and which alerts they must and may bring.
+"""The cases of the alerts drill. Each injects the cause of some alerts into a running cluster.
 
-A cause is faults in order. ``expected`` must fire; ``allowed`` are true of that cause too, and may.
+A cause is a sequence of faults. A case's ``expected`` alerts must fire. Its ``allowed`` alerts may fire too,
+because the cause also makes their conditions true.
 """
 
 from __future__ import annotations
@@ -27,31 +28,31 @@ POSTGRES: Final = "postgres"
 ELECTIONS: Final = 3
 LEADER_TIMEOUT_S: Final = 30.0
 MENDS: Final = ("patroni",)
-"""Systems that make a standby again of one that was promoted behind their back."""
+"""The systems that demote a standby again after it was promoted without their knowledge."""
 
 
 @dataclass(frozen=True, slots=True)
 class AlertStage:
-    """Where causes are made. inject: a fault by name on nodes, with parameters; healed by the drill."""
+    """The cluster that the cases run on, with helpers that inject faults. The drill heals the faults."""
 
     cluster: Cluster
     rng: random.Random
 
     async def inject(self, name: str, on: tuple[str, ...], **params: JSON) -> int:
-        """Inject a fault; returns the monotonic ns at which that was done."""
+        """Inject a fault, and return the monotonic time of the injection in ns."""
         kind, injections = fault(name), Injections(self.cluster, probes=False)
         return injections.record(
             await injections.inject(kind, on, with_defaults(kind, params), self.rng)
         ).at_ns
 
     async def heal(self) -> None:
-        """Heal everything. Raises ClusterError with what could not be."""
+        """Heal all faults. Raises ClusterError for those that cannot be healed."""
         _healed, failed = await journal.heal_all(self.cluster)
         if failed:
             raise ClusterError(f"cannot heal the faults: {'; '.join(failed)}")
 
     async def one(self, target: str) -> tuple[str, ...]:
-        """Return what a symbolic target means now."""
+        """Return the nodes that a symbolic target currently resolves to."""
         return await resolve(target, self.cluster, self.rng)
 
     async def standbys(self) -> tuple[str, ...]:
@@ -65,21 +66,23 @@ class AlertStage:
         return next((name for name in names if name != POSTGRES), None)
 
     def members(self) -> tuple[NodeSpec, ...]:
-        """Return the members of the consensus store, which may be all there is."""
+        """Return the members of the consensus store. Without PostgreSQL, these are the cluster's nodes."""
         spec = self.cluster.spec
         return spec.dcs or (() if isinstance(self.cluster, HasServers) else spec.nodes)
 
 
 Cause = Callable[[AlertStage], Awaitable[int]]
-"""Makes it happen; returns the monotonic ns from which an alert is due."""
+"""Injects a cause, and returns the monotonic time in ns from which its alerts are due."""
 
 
 @dataclass(frozen=True, slots=True)
 class AlertCase:
-    """One cause and what it must and may bring.
+    """One cause, with the alerts that it must trigger (``expected``) and may trigger (``allowed``).
 
-    needs: says why it can't be made here, "" when it can. spoils: whether the system never gets over it by itself, so
-    that it comes last and only on a lab that is thrown away.
+    Attributes:
+        needs: Returns why the case does not apply to a cluster, or "".
+        spoils: Returns whether the system cannot recover from the cause by itself. Such a case runs last, and
+            only in a temporary lab.
     """
 
     cause: str
@@ -110,7 +113,7 @@ def _store(stage: AlertStage) -> str:
 
 
 async def _replay_stops(stage: AlertStage) -> int:
-    """While the manager hangs: Patroni would have the standby replay again within a round of its loop."""
+    """Pause replay on a standby. Its manager is paused first, or Patroni would resume replay within a cycle."""
     node = await stage.one("one-standby")
     if (manager := stage.manager(node[0])) is not None:
         await stage.inject("process_pause", node, process=manager)
@@ -118,7 +121,7 @@ async def _replay_stops(stage: AlertStage) -> int:
 
 
 async def _node_dies(stage: AlertStage) -> int:
-    """Manager first, so that nobody starts the server again."""
+    """Kill a standby's manager and then its server, so that nothing restarts the server."""
     node = await stage.one("one-standby")
     if (manager := stage.manager(node[0])) is not None:
         await stage.inject("process_kill", node, process=manager)
@@ -140,7 +143,10 @@ async def _promoted_by_hand(stage: AlertStage) -> int:
 
 
 async def _primary_dies_for_good(stage: AlertStage) -> int:
-    """With the standbys' managers hanging, or the balancer that promotes, nobody is, however quick the system is."""
+    """Power off the primary and prevent a failover, however fast the system is.
+
+    The standbys' managers, or the balancer that would promote one, are paused first.
+    """
     primary = await stage.one("primary")
     for service in stage.cluster.spec.services:
         if service.kind == "pgpool":
@@ -160,7 +166,7 @@ async def _majority_dies(stage: AlertStage) -> int:
 
 
 async def _leaders_fall(stage: AlertStage) -> int:
-    """The leader dies and comes back, as often as it takes."""
+    """Kill and restart the consensus leader ``ELECTIONS`` times."""
     cluster = stage.cluster
     assert isinstance(cluster, HasConsensus)
     at_ns = now_ns()
@@ -171,7 +177,7 @@ async def _leaders_fall(stage: AlertStage) -> int:
             await _leader(cluster, leader)
         await stage.heal()
         await _leader(cluster, "")
-        await asyncio.sleep(1.5)  # each term must be seen by a look, and looks are a second apart
+        await asyncio.sleep(1.5)  # the exporter must see each term, and it samples once a second
     return at_ns
 
 

@@ -1,8 +1,9 @@
-"""Drills the alerts: makes each one's cause happen and asks when Alertmanager's receiver heard of it, and of what else.
+"""The alerts drill: injects the cause of each alert, and measures when the alert reaches the webhook.
 
-    quiet under load ─▶ for each cause: inject ─▶ wait for its alerts ─▶ heal ─▶ whole, and no alert left
+It begins with a quiet period under load. For each cause, it then injects the faults, waits for the alerts,
+heals the faults, and waits until the cluster is healthy and no alert is firing.
 
-An alert that does not come, comes late, or comes without its cause fails the drill.
+The drill fails if an alert is missing, is late, or fires without its cause.
 """
 
 from __future__ import annotations
@@ -46,7 +47,12 @@ QUIET: Final = "quiet"
 
 @dataclass(frozen=True, slots=True)
 class Episode:
-    """A stretch of the drill. due_ns: when its cause was there, 0 in the quiet one; end_ns: when all was calm again."""
+    """One period of the drill: the quiet period, or one cause and the recovery from it.
+
+    Attributes:
+        due_ns: When the cause was in place, or 0 for the quiet period.
+        end_ns: When the period ended, which is normally after the cluster recovered and the alerts resolved.
+    """
 
     cause: str
     expected: tuple[str, ...]
@@ -58,8 +64,13 @@ class Episode:
 
 @dataclass(frozen=True, slots=True)
 class AlertRow:
-    """What came of one alert. delay_s: from its cause to the receiver; None when it did not fire. false_alarms: times
-    that it fired without cause. skipped: why its cause can't be made here, "" when it was."""
+    """The result for one alert.
+
+    Attributes:
+        delay_s: The time from the cause until the webhook received the alert, or None if it did not fire.
+        false_alarms: How often it fired without its cause.
+        skipped: Why its cause could not be injected on this cluster, or "".
+    """
 
     alert: str
     cause: str
@@ -71,14 +82,14 @@ class AlertRow:
 
     @property
     def is_good(self) -> bool:
-        """Whether the alert did what it is for, in time, and nothing else."""
+        """Whether the alert had no false alarms and, if it was expected, fired in time."""
         in_time = self.delay_s is not None and self.delay_s <= LIMIT_S
         return self.false_alarms == 0 and (in_time or not self.expected)
 
 
 @dataclass(frozen=True, slots=True)
 class AlertReport:
-    """What a drill of alerts found."""
+    """The result of an alerts drill."""
 
     system: str
     profile: str
@@ -92,15 +103,17 @@ class AlertReport:
 
     @property
     def verdict(self) -> Verdict:
-        """Pass when every alert was good; invalid when none could be tried. Of a person's own rules, when there are
-        any: what ours did is told, and is not the question then."""
+        """Pass if every tested alert behaved correctly, and invalid if none could be tested.
+
+        If the user gave a rule file, only those rules count. The built-in alerts are then just reported.
+        """
         if self.rules_file is not None:
             return worst(Verdict.PASS if row.is_good else Verdict.FAIL for row in self.own)
         tried = [Verdict.PASS if row.is_good else Verdict.FAIL for row in self.rows if not row.skipped]
         return worst(tried) if tried else Verdict.INVALID
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as ``--json`` prints it."""
+        """Return the report as ``--json`` prints it."""
         return {
             "drill": "alerts",
             "system": self.system,
@@ -139,7 +152,7 @@ class AlertReport:
 def judge(
     events: Sequence[AlertEvent], episodes: Sequence[Episode], skipped: Sequence[tuple[AlertCase, str]]
 ) -> tuple[tuple[AlertRow, ...], tuple[tuple[AlertEvent, Episode], ...]]:
-    """Return what came of each alert, and what fired without cause. Pure; O(events × episodes)."""
+    """Return the result for each alert, and the false alarms. A pure function; O(events × episodes)."""
     false = [
         (event, episode)
         for episode in episodes
@@ -167,7 +180,7 @@ def judge(
 
 
 def check_watched(cluster: Cluster) -> None:
-    """Raise UnavailableError unless Prometheus, Alertmanager and the exporter run beside a cluster."""
+    """Raise UnavailableError unless the lab has Prometheus, Alertmanager and the exporter."""
     for kind in ("exporter", "prometheus", "alertmanager"):
         service = watcher(cluster.spec, kind)
         if service is None or service.name not in cluster.lab.hosts:
@@ -185,11 +198,14 @@ async def run_alert_drill(
     quiet_s: float = QUIET_S,
     rules: RuleFile | None = None,
 ) -> AlertReport:
-    """Make every alert's cause happen on a cluster that is up and watched; alerts.json is written to the run's folder.
+    """Inject each alert's cause into a running, monitored cluster, and write alerts.json to the run directory.
 
-    throwaway: the lab is removed afterwards, so it may be left with two primaries where the system does not mend that.
-    quiet_s: how long nothing is broken, seconds. rules: a person's own, drilled beside ours and judged alone.
-    Raises UnavailableError when the lab is not watched, ClusterError when it does not get whole again.
+    Args:
+        throwaway: Whether the lab is removed afterwards. If so, the drill may leave it with two primaries.
+        quiet_s: The duration of the quiet period.
+        rules: The user's rules. They run alongside the built-in ones, and alone decide the verdict.
+
+    Raises UnavailableError if the lab has no monitoring, and ClusterError if the cluster does not recover.
     """
     check_watched(cluster)
     service = watcher(cluster.spec, "exporter")
@@ -198,7 +214,7 @@ async def run_alert_drill(
     log = AlertLog(cluster.lab.hosts[service.name].folder / ALERTS_FILE)
     stage = AlertStage(cluster, random.Random(f"alerts/{seed}"))
     skipped = [(case, why) for case in CASES if (why := _why_not(case, stage, throwaway))]
-    # What the system never gets over comes last.
+    # Cases from which the system cannot recover run last.
     tried = sorted(
         (case for case in CASES if not _why_not(case, stage, throwaway)),
         key=lambda candidate: candidate.spoils(stage),
@@ -250,7 +266,7 @@ async def run_alert_drill(
 
 
 def _why_not(case: AlertCase, stage: AlertStage, throwaway: bool) -> str:
-    """Return why a cause is not made here, "" when it is."""
+    """Return why a case must be skipped, or ""."""
     if why := case.needs(stage):
         return why
     if case.spoils(stage) and not throwaway:

@@ -1,7 +1,8 @@
-"""A person's own alerting rules in the drill: what they ask for, on which cause each fires, and which never can.
+"""Tests the user's own alerting rules in the alerts drill: which causes trigger each, and which can never fire.
 
-Prometheus takes them beside ours for the length of the drill. What it was never told of, no rule can fire on: a metric
-that an exporter has renamed, a label that nobody sets.
+Prometheus evaluates them alongside the built-in rules during the drill. A rule can never fire if it needs a
+series that Prometheus does not have, such as a metric that an exporter has renamed or a label that nothing
+sets.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from outlast.systems.wait import wait_for
 ASK_TIMEOUT_S: Final = 10.0
 LOAD_TIMEOUT_S: Final = 20.0
 HEARING_S: Final = 30.0
-"""For how long a cause lasts while a rule that could fire has not: two scrapes of the slowest exporter."""
+"""How long a cause is kept in place while a rule that could fire has not: two scrapes of the slowest job."""
 
 POLL_S: Final = 0.1
 LABELS_SHOWN: Final = 4
@@ -41,32 +42,32 @@ _MADE_BY_PROMETHEUS: Final = ("ALERTS", "ALERTS_FOR_STATE")
 
 
 class CauseWindow(Protocol):
-    """A stretch of the drill in which one cause was there, or none: due_ns is 0 then."""
+    """A period of the drill in which one cause was active. For the quiet period, ``due_ns`` is 0."""
 
     @property
     def cause(self) -> str:
-        """What was made to happen."""
+        """The description of the cause."""
         ...
 
     @property
     def start_ns(self) -> int:
-        """Its beginning."""
+        """When the period began."""
         ...
 
     @property
     def due_ns(self) -> int:
-        """When the cause was there."""
+        """When the cause was in place."""
         ...
 
     @property
     def end_ns(self) -> int:
-        """Its end."""
+        """When the period ended."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class LackingSeries:
-    """A series that a rule cannot do without and that Prometheus never had. words: what there is instead."""
+    """A series that a rule requires and Prometheus does not have. ``words`` explains what exists instead."""
 
     series: str
     words: str
@@ -74,8 +75,13 @@ class LackingSeries:
 
 @dataclass(frozen=True, slots=True)
 class OwnRuleRow:
-    """What came of one rule. fired: causes on which it fired, with the seconds from each. false_alarms: times that it
-    fired while nothing was broken. is_constant: whether it asks for no series at all."""
+    """The result for one rule.
+
+    Attributes:
+        fired: The causes on which it fired, each with the delay in seconds.
+        false_alarms: How often it fired during the quiet period.
+        is_constant: Whether its expression has no selectors.
+    """
 
     rule: OwnRule
     lacks: tuple[LackingSeries, ...]
@@ -85,8 +91,10 @@ class OwnRuleRow:
 
     @property
     def state(self) -> str:
-        """``cannot-fire``, ``false-alarm``, ``fired``, ``constant``, ``recorded``, or ``not-fired``: no cause here
-        brings it."""
+        """One of ``cannot-fire``, ``recorded``, ``constant``, ``false-alarm``, ``fired`` and ``not-fired``.
+
+        ``not-fired`` means that the rule can fire, but none of the drill's causes triggered it.
+        """
         if self.lacks:
             return "cannot-fire"
         if not self.rule.is_alert:
@@ -99,11 +107,11 @@ class OwnRuleRow:
 
     @property
     def is_good(self) -> bool:
-        """Whether it can fire and did not without a cause."""
+        """Whether the rule can fire and had no false alarms."""
         return self.state not in ("cannot-fire", "false-alarm")
 
     def to_document(self) -> dict[str, JSON]:
-        """Return it as ``--json`` prints it."""
+        """Return the row as ``--json`` prints it."""
         return {
             "rule": self.rule.name,
             "kind": "alert" if self.rule.is_alert else "record",
@@ -118,31 +126,31 @@ class OwnRuleRow:
 
 
 class OwnRules:
-    """The rules of a file in the Prometheus of a lab."""
+    """Loads a user's rule file into a lab's Prometheus, and evaluates the results."""
 
     def __init__(self, cluster: Cluster, file: RuleFile) -> None:
         service = watcher(cluster.spec, "prometheus")
-        assert service is not None  # check_watched
+        assert service is not None  # check_watched has verified this
         self._cluster = cluster
         self._service = service
         self._file = file
         self._start_ns = now_ns()
 
     async def load(self) -> None:
-        """Have Prometheus evaluate them. Raises ClusterError when it does not take them."""
+        """Load the rules into Prometheus. Raises ClusterError if it does not accept them."""
         await self._cluster.lab.hosts[self._service.name].put(
             prometheus.OWN_RULES_FILE, self._file.drilled.encode()
         )
         await self._reload(loaded=True)
 
     async def unload(self) -> None:
-        """Have Prometheus forget them. Raises ClusterError."""
+        """Remove the rules from Prometheus. Raises ClusterError."""
         folder = self._cluster.lab.hosts[self._service.name].folder
         (folder / prometheus.OWN_RULES_FILE).unlink(missing_ok=True)
         await self._reload(loaded=False)
 
     async def hear(self, log: AlertLog, start_ns: int) -> None:
-        """Wait until every alert that can fire has fired since start_ns, no longer than HEARING_S."""
+        """Wait up to HEARING_S until every alert that can fire has fired since ``start_ns``."""
         possible = [
             rule.name
             for rule, lacks in (await self.lacks()).items()
@@ -156,7 +164,7 @@ class OwnRules:
             await asyncio.sleep(POLL_S)
 
     async def lacks(self) -> dict[OwnRule, tuple[LackingSeries, ...]]:
-        """Return what each rule cannot do without and Prometheus has not had since the drill began."""
+        """Return the series that each rule requires and that Prometheus has not seen since just before the drill."""
         names: list[str] = []
         there: dict[Selector, bool] = {}
         series = {}
@@ -171,7 +179,7 @@ class OwnRules:
         return series
 
     async def rows(self, log: AlertLog, stretches: Sequence[CauseWindow]) -> tuple[OwnRuleRow, ...]:
-        """Return what came of each rule."""
+        """Return the result for each rule."""
         return rows_of(await self.lacks(), log.events(), stretches)
 
     async def _described(self, selector: Selector, names: Sequence[str]) -> LackingSeries:
@@ -201,7 +209,7 @@ class OwnRules:
         return bool(answer)
 
     async def _ask(self, path: str, field: str | None = None) -> list[object]:
-        """Return what Prometheus has at a path. Raises ClusterError when it says no."""
+        """Return the list in a Prometheus API response. Raises ClusterError if the request fails."""
         address = (self._service.address, prometheus.PORT)
         try:
             answer = await http.request(self._cluster.lab, address, "GET", path, timeout_s=ASK_TIMEOUT_S)
@@ -238,9 +246,9 @@ class OwnRules:
 async def own_rules(
     cluster: Cluster, file: RuleFile | None, say: Callable[[str], None]
 ) -> AsyncIterator[OwnRules | None]:
-    """Have Prometheus evaluate a file's rules for the length of a with block; yields None where there is no file.
+    """Load a file's rules into Prometheus for the duration of a with block. Yields None if ``file`` is None.
 
-    Raises ClusterError when Prometheus does not take them.
+    Raises ClusterError if Prometheus does not accept the rules.
     """
     if file is None:
         yield None
@@ -251,7 +259,7 @@ async def own_rules(
         say(f"loaded {len(file.rules)} rule{'' if len(file.rules) == 1 else 's'} from {file.path}")
         yield rules
     finally:
-        with contextlib.suppress(ClusterError, HostError):  # the lab may have gone, and takes them with it
+        with contextlib.suppress(ClusterError, HostError):  # if the lab is gone, so are the rules
             await rules.unload()
 
 
@@ -260,7 +268,10 @@ def rows_of(
     events: Sequence[AlertEvent],
     stretches: Sequence[CauseWindow],
 ) -> tuple[OwnRuleRow, ...]:
-    """Return what came of each rule, by what it lacks and what was heard. Pure; O(rules × events × stretches)."""
+    """Return the result for each rule, given its missing series and the alerts that were received.
+
+    A pure function; O(rules × events × stretches).
+    """
     times: dict[str, list[int]] = {}
     for event in events:
         if event.is_own and event.is_firing:

@@ -11,7 +11,7 @@ from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
 
 class SqlProbe:
-    """Keeps a connection until a query fails. The keywords are those of ``psycopg.connect``."""
+    """Reuses one connection until a query fails. The keyword arguments are passed to ``psycopg.connect``."""
 
     def __init__(self, target: ExporterTarget | None, **login: Any) -> None:
         self._target = target

@@ -1,4 +1,4 @@
-"""The exporter's file of alerts: one line for each that Alertmanager told it of, fired or resolved."""
+"""Reads the exporter's alert log, which has a line for each firing or resolved alert from Alertmanager."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Final
 
 ALERTS_FILE: Final = "alerts.jsonl"
 OWN_LABEL: Final = "outlast_rules"
-"""Tells alerts of a person's own rules from ours of the same name."""
+"""The label that distinguishes the user's alerts from built-in alerts of the same name."""
 
 
 @dataclass(frozen=True, slots=True)
 class AlertEvent:
-    """What the receiver was told: at_ns monotonic, firing or resolved, and the alert's labels and annotations."""
+    """An alert that the webhook received as firing or resolved. ``at_ns`` is the monotonic time of its arrival."""
 
     at_ns: int
     is_firing: bool
@@ -28,18 +28,18 @@ class AlertEvent:
 
     @property
     def is_own(self) -> bool:
-        """Whether a rule of the person's own brought it."""
+        """Whether the alert comes from one of the user's rules."""
         return OWN_LABEL in dict(self.labels)
 
 
 class AlertLog:
-    """The receiver's file, read as it grows."""
+    """Reads the alert log, which may still be growing."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def events(self) -> list[AlertEvent]:
-        """Return all events so far; a line that is being written is left for later."""
+        """Return all events so far. A partially written line is skipped."""
         try:
             lines = self._path.read_text().splitlines()
         except OSError:
@@ -55,7 +55,7 @@ class AlertLog:
         return events
 
     def firing(self) -> list[str]:
-        """Return the names of the alerts of ours that fire now."""
+        """Return the names of the built-in alerts that are currently firing."""
         last = {event.labels: event for event in self.events() if not event.is_own}
         return sorted({event.name for event in last.values() if event.is_firing})
 

@@ -1,4 +1,4 @@
-"""What the exporter is told, as one JSON file on its host."""
+"""The exporter's configuration, stored as a JSON file on its host."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SAMPLE_S: Final = 1.0
 
 @dataclass(frozen=True, slots=True)
 class ExporterTarget:
-    """A node, a member of the consensus store or a monitor, where the exporter finds it in the lab."""
+    """The name and lab address of a node, a consensus store member, a monitor or a balancer."""
 
     name: str
     address: str
@@ -26,12 +26,20 @@ class ExporterTarget:
 
 @dataclass(frozen=True, slots=True)
 class ExporterConfig:
-    """All that the exporter needs to know.
+    """The exporter's configuration.
 
-    nodes: PostgreSQL servers. candidates: those that may become primary. dcs: members of etcd or raftlog. monitor:
-    pg_auto_failover's; balancer: Pgpool-II, and the user who is its client; None for what there is not. user,
-    passfile: the exporter's own role, which may look and nothing else. sync: as in the cluster's specification.
-    sample_s: how often each node is asked. former_names: whether each metric is also exported as ``holdfast_…``.
+    Attributes:
+        nodes: The PostgreSQL servers.
+        candidates: The nodes that may become the primary.
+        dcs: The members of etcd or raftlog.
+        monitor: The pg_auto_failover monitor, or None.
+        balancer: Pgpool-II, or None.
+        balancer_user: The user that connects to the balancer.
+        user: The exporter's own read-only role.
+        passfile: The libpq password file.
+        sync: The ``sync`` setting of the cluster spec.
+        sample_s: The interval between probes of each node.
+        former_names: Whether each metric is also exported as ``holdfast_…``.
     """
 
     lab: str
@@ -61,12 +69,15 @@ class ExporterConfig:
         return [user for target, user in logins if target is not None]
 
     def to_json(self) -> bytes:
-        """Return it as the exporter's file holds it."""
+        """Return the contents of the configuration file."""
         return json.dumps(asdict(self), indent=1).encode()
 
     @classmethod
     def load(cls, path: Path) -> ExporterConfig:
-        """Read it. Raises OSError, ValueError, TypeError: our own deploy wrote it."""
+        """Read the configuration file. Outlast wrote it, so it is not validated.
+
+        Raises OSError, ValueError or TypeError if it is missing or damaged.
+        """
         raw = json.loads(path.read_text())
         for group in ("nodes", "dcs"):
             raw[group] = tuple(_target(entry) for entry in raw[group])

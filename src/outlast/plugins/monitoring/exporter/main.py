@@ -1,7 +1,10 @@
-"""The exporter's program: samples the lab and answers ``GET /metrics``; Alertmanager tells it of alerts.
+"""The exporter's entry point. It samples the lab and serves the results over HTTP.
 
-GET  /metrics   all figures                 GET  /healthz   that it lives
-POST /alerts    Alertmanager's webhook; each alert becomes a line of ``alerts.jsonl`` in the host's folder
+These are the endpoints:
+
+    GET  /metrics   all metrics
+    GET  /healthz   the liveness check
+    POST /alerts    Alertmanager's webhook; appends each alert to ``alerts.jsonl`` in the host's directory
 """
 
 from __future__ import annotations
@@ -26,16 +29,17 @@ METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 
 def main() -> int:
-    """Export until killed. argv[1] is the file that says what."""
+    """Run the exporter until it is killed. ``argv[1]`` is the configuration file."""
     path = Path(sys.argv[1])
-    # Both ends of a fork may be process 1 of their pid namespace, so asyncio can't tell the child from its parent.
+    # The parent and the child of a fork may both be PID 1 of their namespace, so asyncio cannot detect the
+    # fork and would keep the parent's running loop.
     asyncio._set_running_loop(None)
     asyncio.run(serve(ExporterConfig.load(path), path.parent))
     return 0
 
 
 async def serve(config: ExporterConfig, folder: Path) -> None:
-    """Sample and answer until cancelled."""
+    """Sample the lab and serve HTTP until cancelled."""
     sampler = Sampler(config, folder)
 
     async def converse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -52,7 +56,7 @@ async def serve(config: ExporterConfig, folder: Path) -> None:
 async def _answer(
     reader: asyncio.StreamReader, writer: asyncio.StreamWriter, sampler: Sampler, folder: Path
 ) -> None:
-    """Answer one connection's requests until the other side has had enough."""
+    """Serve one connection's requests until the client closes it."""
     while head := await reader.readuntil(b"\r\n\r\n"):
         lines = head.decode("latin-1").split("\r\n")
         method, path, _version = lines[0].split(" ", 2)
@@ -81,7 +85,7 @@ async def _answer(
 
 
 def note_alerts(body: bytes, folder: Path) -> str:
-    """Append each alert of an Alertmanager message to the host's file; returns the HTTP status."""
+    """Append each alert in an Alertmanager message to the alert log, and return the HTTP status."""
     try:
         alerts = json.loads(body)["alerts"]
         lines = [

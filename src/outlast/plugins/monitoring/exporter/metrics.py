@@ -37,13 +37,13 @@ _GAUGES: Final = (
 
 
 class LabCollector(Collector):
-    """Turns a LabState into metrics, at the moment it is asked."""
+    """Converts the latest ``LabSamples`` to metrics on each scrape."""
 
     def __init__(self, state: LabSamples) -> None:
         self._state = state
 
     def collect(self) -> Iterator[Metric]:
-        """Yield all metrics; a figure that is not known is left out."""
+        """Yield all metrics. Unknown values are omitted."""
         state = self._state
         yield from _nodes(state)
         yield from _replication(state)
@@ -132,7 +132,7 @@ def _replication(state: LabSamples) -> Iterator[Metric]:
 
 
 def _cluster(state: LabSamples) -> Iterator[Metric]:
-    if not state.config.nodes:  # no servers, so none that should take writes
+    if not state.config.nodes:  # without PostgreSQL servers, there is no primary to report
         return
     none: tuple[str, ...] = ()
     yield _gauge(
@@ -149,7 +149,7 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
                    [((), state.changes)])  # fmt: skip
     if state.followed is None:
         return
-    # These follow the writable node. While there is none they go on with what the last one said.
+    # These metrics follow the primary. While there is none, they keep the last primary's values.
     followed = state.nodes[state.followed]
     yield _gauge("outlast_writable_up", "1 if the cluster has a primary", none,
                  [((), state.writable is not None)])  # fmt: skip

@@ -1,7 +1,7 @@
-"""How the exporter asks a system's manager and consensus store. A plugin lists its probes under the system's name.
+"""The interface for probing a system's manager and consensus store. Plugins register probes by system name.
 
-The exporter also runs in exported Compose projects, so a module with probes may import only the standard library,
-psycopg and modules of Outlast that need nothing else.
+The exporter also runs in exported Compose projects, so a module with probes may import only the standard
+library, psycopg and modules of Outlast that need nothing else.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ StoreProbe = Callable[[Sequence[ExporterTarget]], Awaitable[StoreSample]]
 
 
 class ManagerProbe(Protocol):
-    """Asks a system's manager once a round. A manager that does not answer gives a sample, not an error."""
+    """Probes a system's manager once per interval. An unresponsive manager yields a sample, not an error."""
 
     async def sample(self) -> Mapping[str, ManagerSample]:
         """Return what the manager reports about each node, within LOOK_TIMEOUT_S."""
@@ -29,7 +29,7 @@ class ManagerProbe(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ManagerMetric:
-    """A metric by node that only one system has. field: the attribute of ManagerSample that holds its value."""
+    """A per-node metric that only one system has. ``field`` is the ``ManagerSample`` attribute with its value."""
 
     name: str
     about: str
@@ -39,7 +39,7 @@ class ManagerMetric:
 
 @dataclass(frozen=True, slots=True)
 class SystemProbes:
-    """What the exporter can ask of a system besides its PostgreSQL servers."""
+    """The probes that a system provides in addition to those of its PostgreSQL servers."""
 
     manager: Callable[[ExporterConfig], ManagerProbe] | None = None
     store: StoreProbe | None = None

@@ -1,7 +1,9 @@
-"""What one look at a PostgreSQL server brings: one statement, one round trip, on a primary as on a standby.
+"""Samples a PostgreSQL server with a single query, which works on both a primary and a standby.
 
-Reading and writing queries are told apart by their first word, as pg_stat_activity shows it to a member of
-pg_monitor. Counters are sums over all databases; those of tables over the database the exporter is connected to.
+Active queries are classified as reads or writes by their first keyword in pg_stat_activity, which members of
+pg_monitor can see. Counters are summed over all databases, except table counters, which cover only the
+database that the exporter is connected to.
+
 Source: PostgreSQL manual, "The Cumulative Statistics System".
 """
 
@@ -46,7 +48,7 @@ FROM (SELECT count(*) AS total,
 
 @dataclass(frozen=True, slots=True)
 class StandbySample:
-    """A row of pg_stat_replication. lag_bytes: not yet replayed; None when the standby has not said."""
+    """A row of pg_stat_replication. ``lag_bytes`` is the replay lag, or None if the standby has not reported it."""
 
     name: str
     address: str
@@ -57,7 +59,7 @@ class StandbySample:
 
 @dataclass(frozen=True, slots=True)
 class SlotSample:
-    """A replication slot. retained_bytes: WAL that it keeps; None when it keeps none."""
+    """A replication slot. ``retained_bytes`` is the WAL that it retains, or None if it reserves none."""
 
     name: str
     is_active: bool
@@ -66,7 +68,11 @@ class SlotSample:
 
 @dataclass(frozen=True, slots=True)
 class NodeSample:
-    """What a server said. lsn: written on a primary, replayed on a standby; bytes. Counters as PostgreSQL counts."""
+    """One sample of a server. Counters are PostgreSQL's cumulative values.
+
+    Attributes:
+        lsn: The write position on a primary, or the replay position on a standby, in bytes.
+    """
 
     in_recovery: bool
     timeline: int
@@ -89,7 +95,7 @@ class NodeSample:
 
 
 def sample_of(row: tuple[Any, ...]) -> NodeSample:
-    """Return the sample in a row of QUERY."""
+    """Convert a result row of ``QUERY`` to a sample."""
     standbys = tuple(
         StandbySample(name, address or "", state, sync, lag) for name, address, state, sync, lag in row[4]
     )

@@ -1,6 +1,6 @@
-"""Asks everything of the lab once a round, each in a task of its own: one that hangs delays no other.
+"""Probes the lab at a fixed interval. Each probe has its own task, so one that hangs does not delay the others.
 
-All nodes are asked at the same instants, so that their positions can be compared.
+All nodes are probed at the same instants, so that their WAL positions can be compared.
 """
 
 from __future__ import annotations
@@ -26,7 +26,11 @@ WHY_CHARS_MAX: Final = 160
 
 
 class Sampler:
-    """Keeps a LabState new. folder: the exporter's host's, where the newest run is announced."""
+    """Keeps a ``LabSamples`` up to date.
+
+    Args:
+        folder: The directory of the exporter's host, where the latest run is announced.
+    """
 
     def __init__(self, config: ExporterConfig, folder: Path) -> None:
         self.state = LabSamples(config)
@@ -47,7 +51,7 @@ class Sampler:
             group.create_task(self._every_round(self._look_at_run))
 
     async def _watch(self, node: NodeSamples) -> None:
-        """Look at one node every round, over a connection that is kept while it works."""
+        """Probe one node at each interval, reusing the connection until it fails."""
         config, options = self._config, f"-c statement_timeout={int(LOOK_TIMEOUT_S * 1000)}"
         probe = SqlProbe(
             node.target, dbname=config.database, user=config.user, passfile=config.passfile, options=options
@@ -82,7 +86,7 @@ class Sampler:
             await look()
 
     async def _next_round(self) -> None:
-        """Sleep until the next multiple of a round on the machine's clock."""
+        """Sleep until the monotonic clock reaches the next multiple of the sampling interval."""
         round_ns = int(self._config.sample_s * NS_PER_S)
         now = now_ns()
         await asyncio.sleep(seconds_between(now, math.ceil((now + 1) / round_ns) * round_ns))

@@ -1,4 +1,4 @@
-"""What the exporter knows: the newest sample of everything, and what follows from them together. No I/O."""
+"""The exporter's state: the latest samples, and the values derived from them. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -22,13 +22,18 @@ _COUNTED: Final = (
     "rows_read",
 )
 POSITIONS_MAX: Final = 900
-"""How many of the writable node's positions are remembered; at one a second the lag is known up to 15 minutes."""
+"""How many of the primary's WAL positions are kept. At one per second, lag is measurable up to 15 minutes."""
 
 
 @dataclass(slots=True)
 class NodeSamples:
-    """One server. is_up: it answered the newest look. sample: its newest answer, kept while it is down. why: the
-    newest error's first line."""
+    """The probe results for one server.
+
+    Attributes:
+        is_up: Whether the last probe succeeded.
+        sample: The last successful sample, which is kept while the server is down.
+        why: The first line of the last probe's error, or "".
+    """
 
     target: ExporterTarget
     is_up: bool = False
@@ -41,11 +46,15 @@ class NodeSamples:
 
 @dataclass(frozen=True, slots=True)
 class ManagerSample:
-    """What a manager says of one node.
+    """What a manager reports about one node.
 
-    is_up: the manager there works. state: its word for the node. can_promote: it would make this standby the
-    primary, None when it does not say. health: −1 unknown, 0 bad, 1 good. state_code: pg_auto_failover's, as B10
-    numbers it, None on other systems. selects: queries that a balancer has sent there, None without one.
+    Attributes:
+        is_up: Whether the manager on the node is healthy.
+        state: The manager's name for the node's state.
+        can_promote: Whether the manager would promote this standby, or None if it does not report that.
+        health: −1 for unknown, 0 for bad, 1 for good.
+        state_code: The number of the pg_auto_failover state, or None on other systems.
+        selects: The number of queries that a balancer has sent to the node, or None without a balancer.
     """
 
     is_up: bool
@@ -58,7 +67,7 @@ class ManagerSample:
 
 @dataclass(frozen=True, slots=True)
 class MemberSample:
-    """What one member of the consensus store says. term, index: None when it does not answer."""
+    """One sample of a consensus store member. ``term`` and ``index`` are None if it did not respond."""
 
     is_up: bool
     is_leader: bool = False
@@ -69,7 +78,7 @@ class MemberSample:
 
 @dataclass(frozen=True, slots=True)
 class StoreSample:
-    """The consensus store as a whole. has_quorum: it answered a read that needs a majority."""
+    """One sample of the entire consensus store. ``has_quorum`` means that a read that needs a majority succeeded."""
 
     members: Mapping[str, MemberSample] = field(default_factory=dict)
     has_quorum: bool = False
@@ -77,7 +86,12 @@ class StoreSample:
 
 @dataclass(frozen=True, slots=True)
 class LagSample:
-    """How far a standby is behind the writable node. bytes: of WAL not replayed; seconds: the age of the oldest."""
+    """A standby's lag behind the primary.
+
+    Attributes:
+        bytes: The amount of WAL that it has not replayed.
+        seconds: The age of the oldest such WAL.
+    """
 
     bytes: int
     seconds: float
@@ -85,7 +99,7 @@ class LagSample:
 
 @dataclass(slots=True)
 class LabSamples:
-    """Everything, as it was last seen."""
+    """The latest samples of everything in a lab."""
 
     config: ExporterConfig
     nodes: dict[str, NodeSamples] = field(default_factory=dict)
@@ -112,7 +126,7 @@ class LabSamples:
         return sorted(writable, key=lambda node: _rank(node.sample), reverse=True)
 
     def follow(self, at_ns: int) -> None:
-        """Take note of who takes writes now, and of its position."""
+        """Record the current primary and its WAL position."""
         there = self.writable_nodes()
         self.writable = there[0].target.name if there else None
         if not there:
@@ -127,7 +141,7 @@ class LabSamples:
         if self.writable != self.followed or sample.timeline != self._timeline:
             self.changes += self.writable != self.followed and self.followed is not None
             self.followed, self.followed_since_ns, self._timeline = self.writable, at_ns, sample.timeline
-            # What the old primary wrote past this point is no one's to replay.
+            # The old primary's WAL beyond this point will never be replayed.
             while self._positions and self._positions[-1][1] > sample.lsn:
                 self._positions.pop()
         if not self._positions or sample.lsn > self._positions[-1][1]:
@@ -139,9 +153,10 @@ class LabSamples:
         return None if value is None else value + self._offsets.get(counter, 0)
 
     def lag(self, node: str, at_ns: int) -> LagSample | None:
-        """Return a standby's lag; None for the writable node and for one that was never seen.
+        """Return a standby's lag, or None for a primary or a node that has never been sampled.
 
-        It goes on while there is no primary, and grows while the standby is away: what it was known to have replayed.
+        The lag is still reported while there is no primary. While the standby is down, it is measured from
+        the standby's last known replay position, and so keeps growing.
         """
         state = self.nodes[node]
         if node == self.followed or state.sample is None or not self._positions:
@@ -155,12 +170,12 @@ class LabSamples:
         if behind <= 0:
             return LagSample(0, 0.0)
         since = next((when for when, lsn in self._positions if lsn > state.sample.lsn), at_ns)
-        # Two looks are never at the same instant: what is younger than a round of looks is no lag.
+        # Two probes are never exactly simultaneous, so an age below one sampling interval does not count as lag.
         age_s = max(0.0, seconds_between(since, at_ns) - self.config.sample_s)
         return LagSample(behind, age_s)
 
     def standby_row(self, node: str) -> StandbySample | None:
-        """Return what the writable node says of a standby now, None when it says nothing."""
+        """Return a standby's row in the current primary's pg_stat_replication, or None."""
         primary = self.nodes[self.writable].sample if self.writable else None
         if primary is None:
             return None
@@ -169,7 +184,10 @@ class LabSamples:
         return next((row for row in rows if row.address == address or row.name == node), None)
 
     def ready_for_failover(self) -> list[str]:
-        """Return the standbys that could take over now: up, streaming, and promotable in the manager's own eyes."""
+        """Return the standbys that could be promoted now.
+
+        They must be up, accepted by their manager, and streaming unless there is no primary.
+        """
         ready = []
         for name, state in self.nodes.items():
             if name not in self.config.candidates or name == self.writable or not state.is_up:

@@ -1,7 +1,7 @@
-"""Writes the shipped Grafana dashboards: ``python -m outlast.plugins.monitoring.grafana.build``.
+"""Generates the shipped Grafana dashboards: ``python -m outlast.plugins.monitoring.grafana.build``.
 
-Needs grafana-foundation-sdk, which the ``dev`` extra brings; who uses the dashboards does not. A test holds the files
-and the catalogue together.
+This requires grafana-foundation-sdk from the ``dev`` extra. Using the dashboards does not. A test checks that
+the generated files match the catalogue.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Writes the dashboards for a person's own Grafana: their JSON, and the provisioning files that make it load them."""
+"""Exports the dashboards for the user's own Grafana: their JSON and the provisioning files that load them."""
 
 from __future__ import annotations
 
@@ -27,11 +27,14 @@ def dashboard_json(file: str) -> str:
 
 
 def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
-    """Return every dashboard and the files that make a Grafana load them, by their path.
+    """Return the contents of every dashboard and provisioning file, by relative path.
 
-    place: where that Grafana finds the dashboards; prometheus_url: where it finds Prometheus.
+    Args:
+        place: The directory in which Grafana will find the dashboards.
+        prometheus_url: The URL at which Grafana will reach Prometheus.
     """
-    name = program_name()  # the holdfast command replaces the files and dashboards that it wrote before
+    # under the old command name, holdfast, this overwrites that command's earlier export
+    name = program_name()
     source = {
         "name": name.title(),
         "type": "prometheus",
@@ -39,7 +42,7 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
         "url": prometheus_url,
         "jsonData": {
             "timeInterval": f"{SCRAPE_S}s"
-        },  # or Grafana's smallest step is 15 s, longer than a failover
+        },  # Grafana's default minimum step of 15 s can hide a failover
     }
     provider = {"name": name, "folder": name.title(), "type": "file", "options": {"path": place}}
     provisioning = {
@@ -61,9 +64,12 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
 
 
 def write_all(folder: Path, prometheus_url: str) -> list[Path]:
-    """Write every dashboard and the provisioning files below folder, and return what was written.
+    """Write every dashboard and the provisioning files under ``folder``, and return their paths.
 
-    prometheus_url: where that Grafana finds Prometheus. Raises UnavailableError when folder can't be written.
+    Raises UnavailableError if the directory is not writable.
+
+    Args:
+        prometheus_url: The URL at which Grafana will reach Prometheus.
     """
     texts = provisioned(str((folder / DASHBOARDS_FOLDER).absolute()), prometheus_url)
     written = {folder / name: text for name, text in texts.items()}

@@ -1,4 +1,4 @@
-"""What a dashboard is made of: rows of panels, and their queries in PromQL."""
+"""The building blocks of a dashboard: rows, panels and PromQL queries."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ Kind = Literal["timeseries", "stat", "table", "state-timeline"]
 
 @dataclass(frozen=True, slots=True)
 class Query:
-    """One query in PromQL. legend: Grafana's template for a series' name."""
+    """A PromQL query. ``legend`` is Grafana's template for the name of each series."""
 
     expr: str
     legend: str = ""
@@ -38,9 +38,14 @@ PRIMARY_CHANGES: Final = Query(
 
 @dataclass(frozen=True, slots=True)
 class DashboardPanel:
-    """One panel. unit: Grafana's name for it. width: of 24 columns. sparse: on a healthy, idle cluster it is empty.
+    """One panel.
 
-    states: names for its values. shows_name: a stat that shows its series' name instead of the value.
+    Attributes:
+        unit: Grafana's name for the unit.
+        width: The width in columns, out of 24.
+        sparse: Whether the panel is empty on a healthy, idle cluster.
+        states: The names and colours of its values.
+        shows_name: Whether a stat panel shows the name of its series instead of the value.
     """
 
     title: str
@@ -56,7 +61,7 @@ class DashboardPanel:
 
 @dataclass(frozen=True, slots=True)
 class DashboardRow:
-    """Panels below one title."""
+    """A titled row of panels."""
 
     title: str
     panels: tuple[DashboardPanel, ...]
@@ -92,7 +97,7 @@ class Dashboard:
 def one(
     title: str, about: str, expr: str, legend: str = "{{node}}", unit: str = "short", **more: object
 ) -> DashboardPanel:
-    """Return a panel of one query."""
+    """Return a panel with a single query."""
     return DashboardPanel(title, about, (Query(expr, legend),), unit, **more)  # type: ignore[arg-type]
 
 
@@ -121,7 +126,7 @@ SUMMARY: Final = (
     stat("Primary changes", "Failovers and switchovers so far.", "outlast_primary_changes_total"),
     stat("Alerts", "Alerts that are firing now.", 'count(ALERTS{alertstate="firing"}) or vector(0)'),
 )
-"""The row that every dashboard of PostgreSQL begins with."""
+"""The summary row that several PostgreSQL dashboards begin with."""
 
 NODE_UP: Final = timeline("Availability", "Whether each server responds to probes.", "outlast_node_up")
 ROLE: Final = timeline(

@@ -47,7 +47,7 @@ _OFFLINE: Final = {
 
 @dataclass(frozen=True, slots=True)
 class GrafanaInstall:
-    """A Grafana to run. home: the directory with its default settings and web assets."""
+    """A Grafana installation. ``home`` is the directory with its default settings and web assets."""
 
     program: Path
     home: Path
@@ -67,7 +67,8 @@ def find(spec: ClusterSpec) -> GrafanaInstall | None:
     prefix = path.resolve().parent.parent
     for home in (prefix, prefix / "share" / PROGRAM):
         if (home / "conf" / "defaults.ini").is_file():
-            # What the packages put on PATH is a script that adds the machine's own configuration.
+            # Packages put a wrapper script on PATH that adds the system-wide configuration, so use the binary
+            # itself.
             binary = home / "bin" / PROGRAM
             return GrafanaInstall(binary if binary.is_file() else path, home)
     raise UnavailableError(

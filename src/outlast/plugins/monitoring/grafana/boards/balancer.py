@@ -1,4 +1,4 @@
-"""What a balancer does with each server."""
+"""The balancer dashboard: HAProxy's health checks, sessions and traffic for each server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The whole cluster at a glance."""
+"""The cluster overview dashboard."""
 
 from __future__ import annotations
 

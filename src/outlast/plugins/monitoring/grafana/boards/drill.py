@@ -1,4 +1,4 @@
-"""A running drill."""
+"""The dashboard of a running drill."""
 
 from __future__ import annotations
 

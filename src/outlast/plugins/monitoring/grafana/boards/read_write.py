@@ -1,4 +1,4 @@
-"""Where reads and writes go."""
+"""The dashboard that shows how reads and writes are distributed across the nodes."""
 
 from __future__ import annotations
 
