@@ -1,4 +1,4 @@
-"""The user's own clusters: discovered, recorded as labs, observed, and changed only as far as the user allows."""
+"""Attaches the user's own clusters as labs. Outlast observes them, and changes them only as the user allows."""
 
 from outlast.registry import Plugin
 

@@ -38,19 +38,20 @@ class NoCandidateError(UnavailableError):
 
     def __init__(self, message: str, hint: str = HINT) -> None:
         super().__init__(message, hint=hint)
-        self.is_skippable = False  # a suite would skip every drill, and pass
+        self.is_skippable = False  # otherwise a suite would skip every drill and pass
 
 
 @dataclass(slots=True)
 class FailoverCandidates:
-    """The standbys of a cluster at one moment.
+    """The standbys of a cluster, classified by whether they could take over right now.
 
     Attributes:
-        proven: Those that could take over, synchronous ones first.
-        failed: Why each unhealthy standby could not.
-        excluded: Why each of the others is not meant to.
+        proven: The standbys that could take over, synchronous ones first.
+        failed: The reason for each standby that is unhealthy or failed the test.
+        excluded: The reason for each standby that is ruled out without being faulty, such as by its
+            configuration.
         barred: The nodes that the manager would not promote.
-        manager_error: Why the manager could not be asked, or "".
+        manager_error: Why the manager could not be queried, or "".
     """
 
     proven: list[str] = field(default_factory=list)
@@ -65,7 +66,11 @@ class FailoverCandidates:
         return self.failed.keys() | self.excluded.keys() <= self.barred
 
     def refusal(self, target: str | None = None, hit: Collection[str] = ()) -> str:
-        """Return why the target, or else no standby, could take over; "" if it could. hit: a fault's targets."""
+        """Return why ``target`` could not take over, or "" if it could. If it is None, any standby will do.
+
+        Args:
+            hit: The targets of a fault, which do not count as candidates.
+        """
         if self.manager_error:
             return f"the manager did not report which standbys it can promote ({self.manager_error})"
         if any(target in (None, name) and name not in hit for name in self.proven):
@@ -80,9 +85,11 @@ class FailoverCandidates:
 async def find_candidates(
     cluster: AttachedServers, view: ClusterView, *, promotes: bool = True
 ) -> FailoverCandidates:
-    """Test the standbys of a view that was just taken. Waits up to REPLAY_S for one that is behind.
+    """Test the standbys in a fresh view of the cluster. This waits up to REPLAY_S for one that is behind.
 
-    promotes: whether the action needs a promotion now. If not, the manager has time to make a standby synchronous.
+    Args:
+        promotes: Whether the action needs an immediate promotion. If not, an asynchronous standby also
+            counts, because the manager has time to make it synchronous.
     """
     found = FailoverCandidates()
     await _exclude(cluster, view, found, promotes)
@@ -136,7 +143,7 @@ async def _exclude(
             await asyncio.sleep(_MANAGER_POLL_S)
             state = await manager.eligibility(nodes)
     except (psycopg.Error, OSError) as error:
-        if not cluster.machines.broken:  # our own fault may have cut off the manager or its DCS
+        if not cluster.machines.broken:  # an active fault may have cut off the manager or its DCS
             found.manager_error = one_line(error) or type(error).__name__
         return
     if promotes:
@@ -185,10 +192,10 @@ class Eligibility:
     """The attached nodes that a manager would not promote now.
 
     Attributes:
-        barred: Those that are configured never to be promoted.
-        absent: Those that it does not list as members.
-        asynchronous: Those that it does not list as synchronous standbys, if it promotes no others.
-        settle_s: How long it can take to list a standby that has just begun to stream.
+        barred: The nodes that are configured never to be promoted.
+        absent: The nodes that the manager does not list as members.
+        asynchronous: The nodes that are not synchronous standbys, if the manager promotes only those.
+        settle_s: How long the manager can take to list a standby that has just begun to stream.
     """
 
     barred: set[str] = field(default_factory=set)
@@ -202,5 +209,5 @@ class ReportsEligibility(Protocol):
     """A manager that does not promote every streaming standby."""
 
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
-        """Return its view of the nodes. Raises OSError or psycopg.Error when it does not answer."""
+        """Return which nodes the manager would not promote. Raises OSError or psycopg.Error if it is unreachable."""
         ...

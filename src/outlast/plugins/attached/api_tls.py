@@ -18,12 +18,12 @@ CERT_OPTION: Final = "--api-cert FILE and --api-key FILE (api_cert and api_key i
 
 @dataclass(frozen=True, slots=True)
 class ApiTls:
-    """Paths of PEM files, each "" if not given. It is true if any is given.
+    """The paths of the PEM files, each "" if not given. The object is truthy if any is given.
 
     Attributes:
-        ca: The authorities to trust instead of the system's.
+        ca: The certificate authorities to trust instead of the system's.
         cert: The client certificate.
-        key: Its private key, unless that is in the same file.
+        key: The client's private key, unless it is in the certificate file.
     """
 
     ca: str = ""
@@ -39,7 +39,7 @@ class ApiTls:
         return {key: path for key, path in paths if path}
 
     def relative_to(self, folder: Path) -> ApiTls:
-        """Return it with absolute paths, since later commands run in other directories."""
+        """Return a copy with the paths resolved against ``folder``, as later commands run in other directories."""
         paths = (self.ca, self.cert, self.key)
         return ApiTls(*(path and str((folder / Path(path).expanduser()).absolute()) for path in paths))
 

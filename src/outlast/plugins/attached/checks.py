@@ -1,4 +1,4 @@
-"""What is wrong with a cluster that is not ours, as far as looking shows it: ``outlast doctor --lab``."""
+"""The read-only checks of ``outlast doctor --lab`` for an attached cluster."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAY_LOOK: Final = "GRANT pg_monitor TO the user"
 
 
 async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
-    """Return what was found of servers, leadership, replication and settings. No table is read, nothing is written."""
+    """Check the servers, leadership, replication and settings. This reads no user table and writes nothing."""
     seen = await cluster.look()
     await cluster.refresh_sync(seen)
     refused = {name for one in seen if one.survey for name in one.survey.refused}
@@ -50,7 +50,7 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
 
 
 async def _machine(cluster: AttachedServers, node: str) -> Diagnosis:
-    """Carry an agent to a node's machine, and say what it finds."""
+    """Start an agent on a node's machine, and report its capabilities and clock offset."""
     what, machines = f"machine of {node}", Machines(cluster.attached, cluster.lab.folder, cluster)
     try:
         facts = await machines.facts(node)
@@ -106,7 +106,7 @@ def _sync(reading: SyncReading) -> Diagnosis:
 
 
 async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
-    """Compare who accepts writes with whom the manager wants to."""
+    """Check that the writable node is the one that the manager reports as the leader."""
     what, manager = "leader", cluster.attached.manager_name
     if found.primary is None:
         return Diagnosis(what, CheckState.BAD, "no node accepts writes")

@@ -1,6 +1,6 @@
-"""The servers of an attached cluster, reached over the network as the user's own role.
+"""The servers of an attached cluster, reached over the network with the user's own role.
 
-``guarded.py`` builds the cluster that runs use on top of this, with its safety rules and its manager.
+``guarded.py`` adds the safety rules and the manager, and builds the cluster that runs use.
 """
 
 from __future__ import annotations
@@ -41,14 +41,17 @@ IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
 
 
 class AttachedServers(ProbedServers):
-    """Servers that replicate, whoever manages them. attached: what the user has written about them.
+    """A set of replicating servers, independent of their manager.
 
-    Once a session has created the load's schema (has_schema), load_options confine a connection to it, and
-    route_options are those of them that the clients' route passes on.
+    Attributes:
+        attached: The user's description of the cluster.
+        has_schema: Whether a session has created the workload's schema.
+        load_options: The connection options that confine a connection to that schema.
+        route_options: The subset of those options that the clients' route passes on to the server.
     """
 
     relayed_timeouts: tuple[str, ...] | None = None
-    """If a relay carries every connection: the only timeouts of clients that still work."""
+    """If all connections go through a relay, the client timeouts that still work. Otherwise None."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.lab = lab
@@ -61,29 +64,30 @@ class AttachedServers(ProbedServers):
         self.route_options: str | None = None
         self.sync = SyncReading()
         self.refused: frozenset[str] = frozenset()
-        """The functions that the servers refuse to a load's clients."""
+        """The SQL functions that the workload's clients are not permitted to call."""
         self.witnesses: list[Witness] = []
-        """What must belong to the servers before any action, such as their manager."""
+        """The components, such as the manager, that must be verified to belong to these servers before any action."""
 
     @cached_property
     def identity(self) -> IdentityCheck:
-        """What verifies its nodes."""
+        """The check that each node's address still leads to the right server."""
         dsns = {node.name: make_conninfo("", **self.params(node)) for node in self.attached.nodes}
         return IdentityCheck(dsns, self.attached.system_id)
 
     @cached_property
     def machines(self) -> Machines:
-        """The agents on its machines; a session starts and ends them."""
-        from outlast.plugins.attached.machines import Machines  # here: looking needs none
+        """The agents on the cluster's machines. A session starts and stops them."""
+        # imported lazily: read-only use needs no agents
+        from outlast.plugins.attached.machines import Machines
 
         return Machines(self.attached, self.lab.folder, self)
 
     def reached(self) -> AttachedSpec:
-        """Return ``attached`` with the addresses and connection parameters by which this process reaches it."""
+        """Return ``attached`` with the addresses and connection parameters that this process must use."""
         return self.attached
 
     async def reach(self) -> None:
-        """Make the addresses of ``reached`` work, if that takes anything. Raises UnavailableError."""
+        """Set up whatever the addresses in ``reached`` need in order to work. Raises UnavailableError."""
 
     def route_trouble(self, since_ns: int) -> str:
         """Return how Outlast's own connection to the cluster has failed since a monotonic time, or ""."""
@@ -94,14 +98,14 @@ class AttachedServers(ProbedServers):
         return ""
 
     async def make_way(self, targets: Sequence[str]) -> None:
-        """Get Outlast's own connection off the machines of some nodes, before a fault that may hit those machines."""
+        """Move Outlast's own connection off the machines of these nodes, before a fault that may hit them."""
 
     def denied(self, action: str) -> str | None:
         """Return why the cluster's platform does not permit a fault or a switchover, if that is known."""
         return None
 
     def own_fault(self, kind: Fault) -> Fault | None:
-        """Return what injects a fault by the means of the cluster's platform, if it has such means."""
+        """Return the platform's own implementation of a fault, or None if it has none."""
         return None
 
     def params(self, node: AttachedNode) -> dict[str, str]:
@@ -112,12 +116,16 @@ class AttachedServers(ProbedServers):
     async def verify(
         self, targets: Sequence[str] | None = None, through: Sequence[Witness] = ()
     ) -> dict[str, ServerIdentity]:
-        """Verify some nodes, or all, before an action. through: what it also uses. See ``IdentityCheck.verify``."""
+        """Verify the identity of some nodes, or of all, before an action. See ``IdentityCheck.verify``.
+
+        Args:
+            through: Additional components that the action uses, which are verified too.
+        """
         await self.reach()
         return await self.identity.verify([*self.witnesses, *through], targets)
 
     async def look(self) -> tuple[ServerSighting, ...]:
-        """Return what every server shows now, all asked at once; one that does not answer says why."""
+        """Probe all servers concurrently. The result for an unreachable server holds the error."""
         await self.reach()
         nodes = self.attached.nodes
         # A relay gives up on a dead server by itself, and on a busy machine it is slow to reach a healthy one.
@@ -125,7 +133,11 @@ class AttachedServers(ProbedServers):
         return tuple(await asyncio.gather(*(ask(wait | self.params(node), node.name) for node in nodes)))
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
-        """Read the synchronous mode into ``sync`` and the specs. seen: what the servers have just shown."""
+        """Read the synchronous mode into ``sync`` and the specs.
+
+        Args:
+            seen: Fresh probe results, to avoid probing the servers again.
+        """
         attachment = self.attached.attachment
         ours = [one for one in seen or await self.look() if self._is_ours(one)]
         self.sync = sync = await read_sync(ours, attachment and attachment.manager(self.reached().access))
@@ -139,7 +151,7 @@ class AttachedServers(ProbedServers):
             )
 
     async def view(self) -> ClusterView:
-        """Return what it shows now."""
+        """Return the cluster's current state. A server from a different cluster counts as unreachable."""
         seen = [one if self._is_ours(one) else replace(one, survey=None) for one in await self.look()]
         return as_view(describe(tuple(one.place for one in seen), seen, None), self._nodes)
 
@@ -150,9 +162,13 @@ class AttachedServers(ProbedServers):
     async def connect(
         self, node: str, *, database: str = "", user: str = "", timeout_s: float = 2.0
     ) -> Connection:
-        """Connect to the attached database as the person's user; unqualified names mean tables of our schema.
+        """Connect to the attached database with the user's login. Raises psycopg.Error.
 
-        user: the spec's user assumes the load's role, any other is ignored. Raises psycopg.Error.
+        Unqualified table names resolve to Outlast's schema.
+
+        Args:
+            user: If this is the spec's user, the connection assumes the workload's role. Other values are
+                ignored.
         """
         await self.reach()
         confined = self.load_options if user == LOAD_NAME else IN_SCHEMA
@@ -177,14 +193,14 @@ class AttachedServers(ProbedServers):
         return connection
 
     def pinned_dsn(self, node: str) -> str:
-        """Return the connection string of a load's client that keeps to one node."""
+        """Return the connection string for a workload client that is pinned to one node."""
         return make_conninfo("", **self.params(self._nodes[node]) | _as_client(self.load_options))
 
     async def start_node(self, node: str) -> None:
-        """Do nothing: whoever runs it starts it."""
+        """Do nothing: Outlast does not start the servers of an attached cluster."""
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the ways that clients take: the person's own, else a list of all nodes."""
+        """Return the clients' routes: the user's ``clients`` connection string, or else a list of all nodes."""
         nodes = self.reached().nodes
         hosts = ",".join(node.host for node in nodes), ",".join(str(node.port) for node in nodes)
         usual: dict[str, str | int] = {
@@ -210,7 +226,7 @@ class AttachedServers(ProbedServers):
         return self.attached.clients or ""
 
     def _is_ours(self, seen: ServerSighting) -> bool:
-        """Return whether a server belongs to the cluster that was attached: a forwarded port may lead elsewhere now."""
+        """Return whether a server belongs to the attached cluster. A forwarded port may now lead elsewhere."""
         return seen.survey is not None and self.attached.system_id in ("", seen.survey.system_id)
 
     @cached_property

@@ -1,7 +1,8 @@
-"""The PostgreSQL cluster in a Docker Compose project: its servers, and the logins that its containers were given.
+"""Discovers the PostgreSQL cluster in a Docker Compose project: its servers, and the logins of its containers.
 
-A server is a container in which PostgreSQL runs, whatever its image is called; so a pooler is not taken for one. The
-rest is found by asking the servers, as for any connection string (see discovery.py).
+A container counts as a server if PostgreSQL runs in it, whatever its image is called, so a pooler is not
+mistaken for one. The rest is discovered by querying the servers, as for any connection string (see
+discovery.py).
 """
 
 from __future__ import annotations
@@ -29,12 +30,14 @@ from outlast.plugins.attached.spec import AttachedSpec, as_name
 
 SUPERUSERS: Final = {
     "PGPASSWORD_SUPERUSER": "PGUSER_SUPERUSER",  # Spilo
-    "POSTGRESQL_POSTGRES_PASSWORD": "",  # Bitnami, with the next
+    "POSTGRESQL_POSTGRES_PASSWORD": "",  # Bitnami, as is the next entry
     "POSTGRESQL_PASSWORD": "POSTGRESQL_USERNAME",
     "POSTGRES_PASSWORD": "POSTGRES_USER",  # Docker's official image
 }
-"""The variables in which images take a password, each with the one that names its user. The first wins, after
-those of the managers."""
+"""The environment variables from which images take a password, each with the variable for its user name.
+
+Earlier entries take precedence, and the managers' own variables come before all of these.
+"""
 
 CONNECT_TIMEOUT_S: Final = 1.0
 _SERVER: Final = re.compile(r"postgres: (.*: )?checkpointer")
@@ -46,10 +49,15 @@ Place = tuple[str, int]
 async def discover_project(
     project: str, name: str | None, *, whole: bool = False, tls: ApiTls | None = None
 ) -> AttachedSpec:
-    """Return the cluster in a running project. name: of the lab, by default the project's.
+    """Return the cluster in a running project.
 
-    whole: also fail while a container is still setting up its server. Raises ClusterError when there is no server
-    or none lets us in, UnavailableError without a daemon.
+    Args:
+        name: The name of the lab. The default is the project's name.
+        whole: Whether to also fail while a container is still setting up its server.
+
+    Raises:
+        ClusterError: There is no server, or none accepts the login.
+        UnavailableError: There is no Docker daemon.
     """
     running = await asyncio.to_thread(containers, project)
     managers = ATTACHMENTS.values()
@@ -101,9 +109,9 @@ async def discover_project(
 
 
 def passwords(running: Sequence[ProjectContainer]) -> str:
-    """Return a libpq passfile with the superusers' passwords that containers have in their environment.
+    """Return a libpq passfile with the superuser passwords from the containers' environments.
 
-    "" when the user has named a passfile of their own.
+    Returns "" if the user has set PGPASSFILE.
     """
     if "PGPASSFILE" in os.environ:
         return ""
@@ -113,7 +121,7 @@ def passwords(running: Sequence[ProjectContainer]) -> str:
         for host in (*one.addresses, *(place[0] for place in one.ports.values() if place))
         for user, password in (
             _logins([one]) or _logins(running)
-        ).items()  # a standby may have been told none
+        ).items()  # a standby's environment may have no password
     ]
     return "".join(":".join(re.sub(r"[:\\]", r"\\\g<0>", word) for word in line) + "\n" for line in lines)
 
@@ -133,7 +141,7 @@ def _runs(container: ProjectContainer, process: re.Pattern[str]) -> bool:
 
 
 def _place(server: ProjectContainer) -> Place:
-    """Return where this machine reaches a container's server: at its own address, else at a published port."""
+    """Return an address at which this machine reaches a container's server: its own, or else a published port."""
     settings = "\n".join((*server.commands, f"PGPORT={server.environment.get('PGPORT')}"))
     told = re.findall(r"(?:postgres .*(?:port=|-p )|PGPORT=)(\d{1,5})\b", settings)
     for port in dict.fromkeys((*map(int, told), 5432, *server.ports)):

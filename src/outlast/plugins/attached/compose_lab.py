@@ -1,6 +1,7 @@
-"""A Compose project as a lab: attached as it runs, or started by ``up --compose`` and removed again by ``down``.
+"""A Compose project as a lab: attached while running, or started by ``up --compose`` and removed by ``down``.
 
-The lab's folder records a project before it is started, with the volumes and networks that it had: those stay.
+Before a project is started, the lab directory records the volumes and networks that it already had, so that
+``down`` keeps them.
 """
 
 from __future__ import annotations
@@ -30,11 +31,17 @@ from outlast.systems.credentials import PASSFILE
 
 WHOLE_TIMEOUT_S: Final = 120.0
 SETTLED_S: Final = 5.0
-"""How long the same servers must be whole: nothing tells a standby that waits in a script from any other container."""
+"""How long the same set of servers must stay healthy.
+
+A standby that is still waiting in its startup script looks like any other container, so more may yet appear.
+"""
 
 
 async def attach_project(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluster:
-    """Attach a project's cluster, with its containers' passwords in a passfile of the lab. Raises as attach does."""
+    """Attach a project's cluster, and store its containers' passwords in a passfile in the lab directory.
+
+    Raises what ``attach`` raises.
+    """
     folder = lab_folder(attached.name)
     entries = passwords(await asyncio.to_thread(compose.containers, attached.compose))
     if (
@@ -59,9 +66,11 @@ async def attach_project(attached: AttachedSpec, allow: Sequence[str]) -> Attach
 
 
 async def bring_up_project(file: Path, name: str | None, progress: Progress) -> BringUp:
-    """Start a Compose file's project, wait for its cluster and attach it. On any failure the project is removed again.
+    """Start a Compose file's project, wait for its cluster and attach it. Any failure removes the project again.
 
-    Raises ConfigError when Compose refuses, or the project or lab exists; ClusterError when no cluster comes up.
+    Raises:
+        ConfigError: Compose reported an error, or the project or the lab already exists.
+        ClusterError: The cluster did not start.
     """
     project = compose.project_of(file)
     before = compose.resources(project)

@@ -1,11 +1,13 @@
-"""Discovers the cluster that the user points at. Nothing is written anywhere.
+"""Discovers a user's cluster from connection strings or URLs, without writing anything.
 
-    postgresql://db1,db2/app    its servers, those that replication leads to, and a manager that listens beside them
+Each kind of source leads to:
+
+    postgresql://db1,db2/app    these servers, their replication peers, and a manager on their machines
     a manager's own URL or DSN  the nodes that it lists (see ``ManagerAttachment``)
     a platform's URL            what that platform finds (see ``Platform``)
 
-Several sources describe one cluster: its servers are where the connection string finds them, and have the names that
-their manager gives them.
+Several sources may describe one cluster. The servers' addresses then come from the connection string, and
+their names from the manager.
 """
 
 from __future__ import annotations
@@ -46,7 +48,11 @@ _PER_SERVER: Final = ("host", "hostaddr", "port", "dbname", "user", "options")
 
 @dataclass(slots=True)
 class _Findings(Discovered):
-    """Also the servers that answered. params: of a connection string, for all servers."""
+    """What the managers reported, plus the servers that responded.
+
+    Attributes:
+        params: The parameters of the user's connection string, which apply to all servers.
+    """
 
     cluster: ForeignCluster | None = None
     params: Mapping[str, str] = field(default_factory=dict)
@@ -55,9 +61,14 @@ class _Findings(Discovered):
 
 
 async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None = None) -> AttachedSpec:
-    """Return what the sources lead to. name: of the lab, by default the manager's name of the cluster.
+    """Discover the cluster that the sources describe. This takes at most a few seconds per server.
 
-    Bounded: some seconds a server. Raises ConfigError for a source that is none, ClusterError when nobody answers.
+    Args:
+        name: The name of the lab. The default is the manager's name for the cluster.
+
+    Raises:
+        ConfigError: A source is invalid.
+        ClusterError: Nothing responds.
     """
     found = _Findings(tls=tls or ApiTls())
     if located := await discover_on_platform(sources, PlatformRequest("", name, tls=found.tls)):
@@ -79,7 +90,7 @@ async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None 
 
 
 async def discover_on_platform(sources: Sequence[str], request: PlatformRequest) -> AttachedSpec | None:
-    """Return what a platform's URL among the sources leads to; None if there is none. Raises OutlastError."""
+    """Discover the cluster at a platform URL, or return None if no source is one. Raises OutlastError."""
     for source in sources:
         if platform := platform_of(source):
             if len(sources) > 1:
@@ -105,8 +116,9 @@ def _server_dsns(found: _Findings) -> dict[str, str]:
 
 
 async def _settle_identity(found: _Findings) -> None:
-    """Keep the members of the servers' own cluster, and note what identifies it. Raises ClusterError."""
-    # From here, the addresses that a proxy lists may be those of another cluster than the one behind it.
+    """Keep only the members of the servers' own cluster, and record its identifiers. Raises ClusterError."""
+    # Seen from this machine, the addresses that a proxy lists may belong to a different cluster than the one
+    # behind it.
     servers, _silent = await identify_all({"": found.clients} if found.clients else _server_dsns(found))
     system_ids = {server.system_id for server in servers.values()} - {""}
     if any(member.scope for member in found.members):
@@ -135,14 +147,14 @@ async def _settle_identity(found: _Findings) -> None:
 
 
 async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
-    """Add the nodes that the other end of dsn lists. Return whether that is a proxy and not a server."""
+    """Add the nodes that the endpoint at ``dsn`` lists. Return whether it is a proxy rather than a server."""
     if found.members:
         return False
     with contextlib.suppress(psycopg.Error, OSError):  # a dead server is reported later
         connecting = open_connection(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
         async with await connecting as connection:
             for manager in ATTACHMENTS.values():
-                with contextlib.suppress(psycopg.Error, ValueError):  # it is not this manager's
+                with contextlib.suppress(psycopg.Error, ValueError):  # the endpoint is not this manager's
                     await manager.ask_server(connection, dsn, found)
                 if found.members:
                     break
@@ -150,10 +162,11 @@ async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
 
 
 async def _prefer_listed(found: _Findings) -> None:
-    """Prefer the members that are listed to the servers that were found, if at least as many of them answer.
+    """Use the manager's member list instead of the discovered servers, if at least as many members respond.
 
-    A standby does not lead to its siblings, and a virtual address or a balancer only looks like the primary.
-    One of the servers must be among the members: a clone's copy of its manager's tables lists the original's nodes.
+    Discovery from a standby does not find its siblings, and a virtual IP or a balancer only looks like the
+    primary. One of the discovered servers must be among the members, because a clone's copy of the manager's
+    tables lists the original cluster's nodes.
     """
     seen = (
         {(node.address, node.port) for node in found.cluster.nodes if node.port} if found.cluster else set()
@@ -192,7 +205,8 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
     ]  # fmt: skip
     own = {key: value for key, value in params.items() if key not in _PER_SERVER}
     if found.cluster is None:
-        own["require_auth"] = "!password"  # never in clear to an address that was only told
+        # never send a cleartext password to an address that the user did not give
+        own["require_auth"] = "!password"
     settings = found.cluster.settings if found.cluster and found.cluster.primary else {}
     user = params.get("user") or usual.get("user", "")
     try:
@@ -221,7 +235,7 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
 
 
 def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:
-    """Return a server that answered, by the name that its manager has for it, as far as it is known there."""
+    """Return the node for a discovered server, with the manager's name for it if exactly one member matches."""
     for matches in (
         [member for member in listed if (member.host, member.port) == (node.address, node.port)],
         [member for member in listed if member.name == node.name],
@@ -239,9 +253,10 @@ def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:
 
 
 def _reachable_api(node: NodeView, member: ListedMember, listed: Sequence[ListedMember]) -> str:
-    """Return a member's API, unless both the server and the manager were reached through forwarded ports.
+    """Return a member's API URL, or "" if both the server and the manager were reached through forwarded ports.
 
-    The addresses that the manager reports then belong to another network, and may be other machines here.
+    The addresses that the manager reports then belong to another network, and may lead to other machines
+    here.
     """
     forwarded = [one.api for one in listed if one.api and is_local(urlsplit(one.api).hostname or "")]
     return "" if forwarded and is_local(node.address) and member.api not in forwarded else member.api

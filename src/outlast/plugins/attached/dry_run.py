@@ -1,4 +1,4 @@
-"""What a drill would do to an attached cluster, and where. Agents are started to look; nothing is changed."""
+"""Describes what a drill would do to an attached cluster. It starts agents for inspection but changes nothing."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from outlast.systems.safety import adapted
 
 
 async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int) -> list[str]:
-    """Return a line for each step, with the targets of this moment, and the permissions that are still missing.
+    """Return lines that describe each step with its current targets, and the permissions that are missing.
 
-    Raises what preparing the faults raises; ConfigError for a lab of ours.
+    Raises ConfigError if the cluster is not an attached one, and whatever preparing the faults raises.
     """
     if not isinstance(cluster, AttachedCluster):
         raise ConfigError("this option applies only to attached clusters", key="--dry-run")

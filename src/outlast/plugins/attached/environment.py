@@ -1,4 +1,4 @@
-"""The way to a cluster that is not ours, as libpq reads it from the environment: for psql and other programs."""
+"""Builds the libpq environment variables with which psql and other programs reach an attached cluster."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ from outlast.plugins.attached.spec import AttachedSpec
 async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
     """Return ``environment`` for a lab, with the relay open if its platform needs one. Raises OutlastError."""
     attached = spec.attached(lab)
-    direct = environment(attached, node)  # refuses an unknown node before anything starts
+    direct = environment(attached, node)  # rejects an unknown node before anything starts
     if not attached.platform:
         return direct
-    from outlast.plugins.attached.guarded import attached_cluster  # here: most clusters do without it
+    # imported lazily: only clusters on a platform need it
+    from outlast.plugins.attached.guarded import attached_cluster
 
     cluster = attached_cluster(lab, attached.cluster(), attached)
     await cluster.reach()
@@ -31,9 +32,9 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
 
 
 def environment(attached: AttachedSpec, node: str | None) -> dict[str, str]:
-    """Return this process's environment with the way to a node, None for whichever takes writes.
+    """Return this process's environment with the libpq variables for a node, or for the primary if it is None.
 
-    Passwords stay where the person has them. Raises ConfigError for a node that there is not.
+    No password is added: libpq finds it where the user keeps it. Raises ConfigError for an unknown node.
     """
     nodes = [one for one in attached.nodes if node in (None, one.name)]
     if not nodes:

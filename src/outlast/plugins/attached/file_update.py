@@ -1,6 +1,6 @@
-"""Brings the file of an attached cluster up to date when the cluster is discovered again.
+"""Updates the file of an attached cluster when the cluster is discovered again.
 
-The user's edits and comments stay. Only a file that describes the same cluster is touched.
+The user's edits and comments are preserved. A file is changed only if it describes the same cluster.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _LINE_CHARS: Final = 4096
 
 @dataclass(frozen=True, slots=True)
 class StatedOptions:
-    """What the command line states, and so replaces in the file. sources: as given to ``discover``."""
+    """The options given on the command line, which override the file. ``sources`` is as given to ``discover``."""
 
     sources: Sequence[str] = ()
     name: bool = False
@@ -48,16 +48,16 @@ class StatedOptions:
 async def update_file(
     path: Path, found: AttachedSpec, stated: StatedOptions
 ) -> tuple[AttachedSpec, list[str]]:
-    """Merge what was found into an existing file. Returns the cluster to attach, and notes for the user.
+    """Merge a discovered cluster into its existing file. Return the cluster to attach, and notes for the user.
 
-    Of the file's ``allow``, that cluster has only what its lab has already: a discovery grants nothing.
-    Raises ConfigError, and leaves the file alone, unless it is the attach file of the same cluster.
+    Discovery grants nothing: the result has only those ``allow`` entries of the file that its lab already
+    has. Raises ConfigError, and leaves the file unchanged, unless it is an attach file of the same cluster.
     """
     old = _read(path)
     lab = _lab(old.name)
     _require_same(path, old, found, lab)
     notes: list[str] = []
-    if found.platform:  # its discovery has taken over the user's edits
+    if found.platform:  # the platform's discovery has already merged the user's edits
         merged = amended(found, system_id=found.system_id or old.system_id, **_outage(old, found, notes))
         if gone := {node.name for node in old.nodes} - {node.name for node in found.nodes}:
             notes.append(f"removed nodes that no longer exist from the file: {', '.join(sorted(gone))}")
@@ -73,7 +73,7 @@ async def update_file(
 
 
 def earlier_file(path: Path) -> AttachedSpec | None:
-    """Return what a file that is about to be updated says, or None if there is none. Raises ConfigError."""
+    """Read a file that is about to be updated, or return None if it does not exist. Raises ConfigError."""
     return _read(path) if path.exists() else None
 
 
@@ -99,7 +99,11 @@ def _places(attached: AttachedSpec) -> set[tuple[str, int]]:
 
 
 def _require_same(path: Path, old: AttachedSpec, found: AttachedSpec, lab: AttachedSpec | None) -> None:
-    """Compare the identifiers that are known. A clone has the same ones, so an address must be in common too."""
+    """Raise ConfigError unless the file describes the discovered cluster.
+
+    The known identifiers must match. A clone has the same ones, so the two must also share a node address,
+    unless the cluster runs on a platform.
+    """
     known = old.system_id or (lab.system_id if lab and _places(lab) & _places(old) else "")
     if known and found.system_id and known != found.system_id:
         reason = f"its system_id is {known}, not {found.system_id}"
@@ -125,7 +129,8 @@ def _changes(
         "compose": found.compose or old.compose,
         "clients": old.clients or found.clients,
         "connection": {
-            # A new address may only have been told, and discovery restricts what is sent to such a one.
+            # A new address may come from a manager and not from the user, so keep the restrictions that
+            # discovery sets on authentication.
             **(found.connection if found.compose or _places(found) - _places(old) else {}),
             **old.connection,
             **{key: value for key, value in found.connection.items() if stated.states(key, value)},
@@ -156,7 +161,7 @@ def _outage(old: AttachedSpec, found: AttachedSpec, notes: list[str]) -> dict[st
 
 
 def _with_apis(old: AttachedSpec, found: AttachedSpec) -> tuple[AttachedNode, ...]:
-    """Return the file's nodes and the new ones, with the APIs without which a manager cannot be named."""
+    """Return the file's nodes and the new ones, with the API URLs that a spec with a manager requires."""
     pairs = [(node, _counterpart(node, found.nodes, old.nodes)) for node in old.nodes]
     matched = [new for _, new in pairs if new]
     names = {node.name for node in old.nodes}
@@ -169,7 +174,7 @@ def _with_apis(old: AttachedSpec, found: AttachedSpec) -> tuple[AttachedNode, ..
 def _counterpart(
     node: AttachedNode, found: Collection[AttachedNode], old: Collection[AttachedNode]
 ) -> AttachedNode | None:
-    """Return the server that was found at a node's address, else the one of its name at an address new to the file."""
+    """Return the discovered server at a node's address, or else the one with its name at a new address."""
     taken = {(one.host, one.port) for one in old}
     at_address = (one for one in found if (one.host, one.port) == (node.host, node.port))
     named = (one for one in found if one.name == node.name and (one.host, one.port) not in taken)
@@ -179,7 +184,7 @@ def _counterpart(
 async def _nodes(
     old: AttachedSpec, found: AttachedSpec, stated: StatedOptions, notes: list[str]
 ) -> tuple[AttachedNode, ...]:
-    """Return the file's nodes, then the new ones. An address in the file stays for as long as it works."""
+    """Return the file's nodes, then the new ones. An address in the file is kept as long as it works."""
     seen = await unrecorded(old).look()
     answering = {one.name for one in seen if one.survey and one.survey.system_id == old.system_id}
     nodes, left = [], list(found.nodes)

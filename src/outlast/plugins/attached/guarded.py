@@ -1,6 +1,6 @@
-"""An attached cluster with its safety rules (``outlast.systems.safety``), and with what its manager can do.
+"""Adds the safety rules (``outlast.systems.safety``) and the manager's operations to an attached cluster.
 
-The modules behind the rules are imported when they are used: a command that only looks needs none of them.
+The modules that implement the rules are imported lazily, because a read-only command needs none of them.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
 
 
 class AttachedCluster(AttachedServers):
-    """Does only what the user has allowed, and leaves nothing behind."""
+    """An attached cluster that permits only what the user has allowed, and cleans up after each run."""
 
     load_schema = LOAD_NAME
     _node_names: Mapping[str, str] = {}
 
     def guard(self, kind: Fault) -> Fault:
-        """Return the fault behind the user's permission and the quorum guard."""
+        """Wrap a fault in the permission and quorum checks."""
         from outlast.plugins.attached.faults.guard import GuardedFault
 
         return kind if isinstance(kind, GuardedFault) else GuardedFault(kind, self)
@@ -48,13 +48,13 @@ class AttachedCluster(AttachedServers):
         return limited(drill, self.attached, self)
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await work under ``limits`` and ``abort_when``."""
+        """Await ``work``, and abort it if the run exceeds ``limits`` or meets an ``abort_when`` condition."""
         from outlast.plugins.attached.safety_limits import enforce_limits
 
         await enforce_limits(self, recordings, work)
 
     def reserve(self, *, faults: bool) -> AbstractAsyncContextManager[None]:
-        """Reserve it for a with block, and clean up afterwards."""
+        """Reserve the cluster for a with block, and clean up afterwards."""
         from outlast.plugins.attached.session import session
 
         return session(self, faults=faults)
@@ -64,7 +64,7 @@ class AttachedCluster(AttachedServers):
         return list(self.machines.problems.values())
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
-        """Create the load's schema unless this session has."""
+        """Create the workload's schema, unless this session has already done so."""
         from outlast.plugins.attached import session
 
         for workload in workloads:
@@ -74,13 +74,13 @@ class AttachedCluster(AttachedServers):
             self._node_names = await session.node_names(self)
 
     def client_host(self, name: str) -> Host:
-        """Return this machine."""
+        """Return the host on which clients run, which is this machine."""
         from outlast.hosts.attached.local_host import LocalHost
 
         return LocalHost(self.lab.folder, name)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Return a worker's settings for the user's own passwords, and perhaps for a pooler."""
+        """Adapt a worker's settings to this cluster: the user's own passwords, the rate limit and any pooler."""
         from outlast.plugins.attached.safety_limits import _probe_rate_per_s
 
         return replace(
@@ -97,14 +97,14 @@ class AttachedCluster(AttachedServers):
         return await self.machines.client_dsns(dsn)
 
     async def examine(self) -> list[Diagnosis]:
-        """Return what read-only checks find."""
+        """Run the read-only checks and return their results."""
         from outlast.plugins.attached.checks import examine_attached
 
         return await examine_attached(self)
 
 
 class ManagedCluster(AttachedCluster):
-    """An attached cluster whose manager Outlast can ask."""
+    """An attached cluster whose manager Outlast can query."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec, manager: PrimaryManager) -> None:
         super().__init__(lab, spec, attached)
@@ -112,12 +112,12 @@ class ManagedCluster(AttachedCluster):
         self.witnesses.append(manager)
 
     async def view(self) -> ClusterView:
-        """Return what it shows now, and whether its manager is paused."""
+        """Return the cluster's current state, including whether its manager is paused."""
         await self.reach()
         shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
         if isinstance(shown, BaseException):
             raise shown
-        if isinstance(led, OSError):  # its servers tell more than it does
+        if isinstance(led, OSError):  # the servers' state is useful without the manager's
             return shown
         if isinstance(led, BaseException):
             raise led
@@ -129,12 +129,12 @@ class ManagedCluster(AttachedCluster):
         return (await self._manager.leadership()).scope
 
     async def leader_record(self) -> str | None:
-        """Return the node that its manager wants to lead. Raises OSError when it does not answer."""
+        """Return the leader according to the manager. Raises OSError if the manager does not respond."""
         await self.reach()
         return (await self._manager.leadership()).leader
 
     async def switchover(self, target: str | None) -> str:
-        """Have the manager move a healthy primary and return the new one. Raises ClusterError when it refuses."""
+        """Request a switchover from the manager and return the new primary. Raises ClusterError if it is refused."""
         from outlast.plugins.attached._candidates import HINT, find_candidates
 
         self.attached.require("switchover")
@@ -168,13 +168,13 @@ class ManagedCluster(AttachedCluster):
         return new
 
     async def failover(self, target: str | None) -> str:
-        """Raise UnavailableError: a promotion past a healthy primary may lose what others have written."""
+        """Raise UnavailableError: a forced failover could lose the writes of the user's applications."""
         self.attached.require("failover")
         raise AssertionError("forced failover is not supported on an attached cluster")
 
 
 def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:
-    """Return the cluster that was attached, with what its manager can do."""
+    """Return the cluster object for an attached spec. Its class depends on the platform and the manager."""
     if attached.platform:
         cluster = PLATFORMS[attached.platform].cluster(lab, spec, attached)
         assert isinstance(cluster, AttachedCluster)

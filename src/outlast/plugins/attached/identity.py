@@ -1,8 +1,9 @@
 """Checks that the addresses of an attached cluster still lead to it. Every action calls ``verify`` first.
 
-The servers are asked over SQL, and must show the system identifier that was pinned at attach. A clone has the same
-identifier, so everything else through which Outlast acts is a ``Witness``: it must show that it belongs to exactly
-these servers. The manager is one, and so is each transport to the nodes' machines.
+The servers are queried over SQL, and must report the system identifier that was pinned when the cluster was
+attached. A clone has the same identifier, so everything else through which Outlast acts is a ``Witness``,
+which must prove that it belongs to exactly these servers. The manager is a witness, and so is each transport
+to the nodes' machines.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TI
 from outlast.plugins.postgres.servers.views import IS_STANDBY, SLOT_NAMES, SYSTEM_ID, Connection, fetch_within
 
 _SAME_START_S: Final = 0.002
-"""Some programs report a start time in milliseconds."""
+"""The tolerance for comparing start times, which some programs report only to the millisecond."""
 
 
 class WrongTargetError(UnavailableError):
@@ -32,17 +33,17 @@ class WrongTargetError(UnavailableError):
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         usual = "correct the address in the cluster file, or repeat the original outlast attach command"
         super().__init__(message, hint=hint or usual)
-        self.is_skippable = False  # a suite would skip every later drill, and pass
+        self.is_skippable = False  # otherwise a suite would skip every later drill and pass
 
 
 @dataclass(frozen=True, slots=True)
 class ServerIdentity:
-    """What a server shows of itself. A value that this user may not read is empty.
+    """The values that identify a server. A value that the user may not read is empty.
 
     Attributes:
-        started: When its postmaster started, which tells it from its clones.
+        started: The postmaster's start time, which distinguishes the server from its clones.
         slots: The names of its replication slots.
-        shows_slots: Whether this user may read them.
+        shows_slots: Whether the user may read the slots.
     """
 
     system_id: str
@@ -53,7 +54,7 @@ class ServerIdentity:
     shows_slots: bool
 
     def started_otherwise(self, moment: datetime | None) -> bool:
-        """Return whether a start time is known to be that of another postmaster."""
+        """Return whether ``moment`` is known to differ from this postmaster's start time."""
         if moment is None or self.started is None:
             return False
         return abs((moment - self.started).total_seconds()) > _SAME_START_S
@@ -68,7 +69,7 @@ class Witness(Protocol):
 
 
 async def identify(dsn: str) -> ServerIdentity:
-    """Ask a server who it is. Raises psycopg.Error or OSError when it does not answer."""
+    """Query a server's identity. Raises psycopg.Error or OSError if it does not respond."""
     connection = await open_connection(
         dsn,
         connect_timeout=int(scaled(CONNECT_TIMEOUT_S)),
@@ -98,7 +99,7 @@ async def _value(connection: Connection, query: str) -> Any:
 
 
 async def identify_all(dsns: Mapping[str, str]) -> tuple[dict[str, ServerIdentity], dict[str, str]]:
-    """Ask servers at once. Return the identities of those that answer, and the errors of the others, by name."""
+    """Query servers concurrently. Return the identities of those that respond and the others' errors, by name."""
     servers: dict[str, ServerIdentity] = {}
     silent: dict[str, str] = {}
 
@@ -117,7 +118,8 @@ class IdentityCheck:
 
     Args:
         dsns: The connection string of each node.
-        system_id: The pinned identifier. Without one, the first that a server shows is pinned for this command.
+        system_id: The pinned system identifier. If it is empty, the first one that a server reports is pinned
+            for this command.
     """
 
     def __init__(self, dsns: Mapping[str, str], system_id: str) -> None:
@@ -128,16 +130,17 @@ class IdentityCheck:
     async def verify(
         self, witnesses: Sequence[Witness], targets: Sequence[str] | None = None
     ) -> dict[str, ServerIdentity]:
-        """Return the servers that answer, once they and the witnesses have shown that they belong to the cluster.
+        """Check that the servers and the witnesses belong to the cluster, and return the servers that respond.
 
         Args:
-            targets: The nodes to be acted on. Each must answer, unless this command has verified it before. None
-                stands for the cluster as a whole, in which nodes may be down.
+            targets: The nodes to be acted on. Each must respond, unless this command has verified it before.
+                None means the entire cluster, in which nodes may be down.
 
         Raises:
-            WrongTargetError: Something does not belong to it, or a target cannot be identified.
+            WrongTargetError: Something belongs to a different cluster, or a target cannot be identified.
         """
-        with contextlib.suppress(WrongTargetError):  # a server may have restarted between two questions
+        # retry once: a server may have restarted between two queries
+        with contextlib.suppress(WrongTargetError):
             return await self._verify(witnesses, targets)
         return await self._verify(witnesses, targets)
 
@@ -161,9 +164,9 @@ class IdentityCheck:
         return servers
 
     async def verify_route(self, dsn: str, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise WrongTargetError if the clients' connection string leads elsewhere than to the verified servers.
+        """Raise WrongTargetError if the clients' connection string does not lead to the verified servers.
 
-        Raises psycopg.Error or OSError when nothing answers there.
+        Raises psycopg.Error or OSError if it is unreachable.
         """
         reached = await identify(dsn)
         self._check_system_id("the client connection string", reached)

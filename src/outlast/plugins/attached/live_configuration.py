@@ -1,4 +1,4 @@
-"""What an attached cluster shows of its configuration. It holds no address, command or secret."""
+"""The configuration that is read from a running attached cluster. It holds no address, command or secret."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class LiveNode:
-    """A node's part in a failover."""
+    """The settings that determine a node's role in a failover."""
 
     priority: int | None = None
     tags: dict[str, JsonValue] = field(default_factory=dict)
@@ -23,17 +23,18 @@ class LiveNode:
 
 @dataclass(slots=True)
 class LiveConfiguration:
-    """What a manager's attachment fills in.
+    """The configuration that a manager's attachment reads from a running cluster.
 
     Attributes:
-        system: The system that a lab runs for it, or "" if no manager was seen.
-        is_certain: Whether the manager itself answered, as opposed to leaving a trace.
-        documents: Configuration that an importer reads, by the importer's name.
-        settings: Further keys of the cluster file.
-        sync: The synchronous mode that the manager maintains, if it does.
-        nodes: By name.
-        services: The kinds of service beside the nodes.
-        unseen: For a key that cannot be read from outside, the warning to give unless the user states the key.
+        system: The system that a lab would run for this cluster, or "" if no manager was detected.
+        is_certain: Whether the manager itself responded, as opposed to being inferred from traces on the
+            servers.
+        documents: Configuration text for an importer to read, by the importer's name.
+        settings: Additional keys for the cluster file.
+        sync: The synchronous mode that the manager maintains, if any.
+        nodes: The settings of each node, by name.
+        services: The kinds of service that run alongside the nodes.
+        unseen: For each key that cannot be read remotely, the warning to give unless the user sets the key.
     """
 
     system: str = ""

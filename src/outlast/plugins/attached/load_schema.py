@@ -1,8 +1,9 @@
-"""The schema and the role of a load on an attached cluster: all that Outlast ever creates in its database.
+"""The workload's schema and role, which are all that Outlast ever creates in an attached cluster's database.
 
-The role cannot log in and owns nothing but the schema. Clients log in as the user does and assume it, so there is no
-new password and pg_hba.conf needs no new line. Both carry a comment by which any Outlast recognises them; anything of
-the same name without that comment is somebody else's. Nothing is dropped with CASCADE.
+The role cannot log in and owns nothing but the schema. Clients log in with the user's credentials and then
+assume the role, so no new password or pg_hba.conf line is needed. Both objects carry a comment that marks
+them as Outlast's. An object with the same name but without that comment is left alone. Nothing is dropped
+with CASCADE.
 """
 
 from __future__ import annotations
@@ -39,10 +40,13 @@ SIZE_BYTES: Final = f"SELECT coalesce(sum(pg_total_relation_size(name)), 0)::int
 
 
 async def create(primary: Connection, members: Collection[str]) -> bool:
-    """Create the schema, in place of one that an earlier run left. Returns whether it has a role of its own.
+    """Create the schema, replacing one left by an earlier run. Return whether it has a dedicated role.
 
-    A user who may not create roles owns the schema instead. members: further users who may assume the role.
-    Raises UnavailableError for a missing privilege or a name that is taken, and psycopg.Error.
+    If the user may not create roles, the user owns the schema instead. Raises UnavailableError if a privilege
+    is missing or the name is taken, and psycopg.Error.
+
+    Args:
+        members: Additional users who may assume the role.
     """
     ((user, database, monitors, creates, creates_roles),) = await _rows(primary, _RIGHTS)
     if not creates:
@@ -82,9 +86,9 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
 
 
 async def drop(primary: Connection) -> list[str]:
-    """Drop the schema and the role if they are ours, and return what was dropped.
+    """Drop the schema and the role if Outlast created them, and return what was dropped.
 
-    Raises psycopg.Error and drops nothing when somebody else's object depends on them.
+    If another object depends on them, this raises psycopg.Error and drops nothing.
     """
     ours = [kind for kind, comment in await _rows(primary, _EXISTING) if comment == MARK]
     async with primary.transaction():
@@ -99,5 +103,5 @@ async def drop(primary: Connection) -> list[str]:
 
 
 async def active_clients(primary: Connection) -> int:
-    """Return how many clients of a load, from any machine, have worked in the last seconds. Raises psycopg.Error."""
+    """Return how many workload clients, from any machine, were active in the last 3 s. Raises psycopg.Error."""
     return len(await _rows(primary, f"{_CLIENTS} AND state_change > now() - interval '3 s'"))

@@ -1,4 +1,4 @@
-"""Reads an attached cluster's configuration for a lab. It only looks, whatever the cluster's file allows."""
+"""Reads an attached cluster's configuration to reproduce it in a lab. It is read-only, whatever is allowed."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ PARAMETERS: Final = (
     *("wal_sender_timeout", "wal_receiver_timeout", "wal_receiver_status_interval", "restart_after_crash"),
     *("wal_retrieve_retry_interval", "hot_standby_feedback", "max_standby_streaming_delay"),
 )
-"""Those that decide what a failure costs. No other is copied, so no address, command or secret is."""
+"""The parameters that affect what a failure costs. No others are copied, so no address, command or secret is."""
 _DURABILITY: Final = ("synchronous_commit", "fsync", "full_page_writes")
 _QUERY: Final = (
     f"SELECT name, current_setting(name) FROM pg_settings WHERE name = ANY('{{{','.join(PARAMETERS)}}}')"
@@ -51,18 +51,21 @@ _REPLACED: Final = (
     *("name", "sync", "sync_strict", "sync_standbys", "fsync", "checksums", "version", "production_version"),
     *("postgresql", "ports", "subnet", "environment"),
 )
-"""The keys that files beside an attached cluster cannot set."""
+"""The keys for which the running cluster overrides any configuration files that are imported with it."""
 _TRACE: Final = 6
-"""The strength of a claim that rests on a manager's trace in the servers."""
+"""The strength of a claim about the system that is based only on a manager's traces on the servers."""
 
 
 @dataclass(frozen=True, slots=True)
 class LiveImporter:
-    """Puts what a cluster showed into a draft, after the user's files, which only fill in what it does not show.
+    """Imports a running cluster's configuration into a draft.
+
+    It runs after the importers of the user's files, so those files only supply what the cluster does not
+    report.
 
     Attributes:
-        surveys: By node; None for one that did not answer.
-        parameters: The primary's.
+        surveys: The survey of each node, or None for a node that did not respond.
+        parameters: The primary's values of ``PARAMETERS``.
     """
 
     attached: AttachedSpec
@@ -74,11 +77,11 @@ class LiveImporter:
     rank = 10_000
 
     def fits(self, source: Source) -> bool:
-        """It reads no file."""
+        """Return False: this importer reads no files."""
         return False
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Replace what the files say of the nodes and the servers."""
+        """Override the node and server settings from the files with those of the running cluster."""
         at, live, survey = At(source.file, None, ""), self.live, self.surveys[self.primary]
         assert survey is not None
         for path in [*draft.settings, *draft.defaults]:
@@ -140,7 +143,8 @@ class LiveImporter:
         for fact in (Fact.NODES, Fact.ROLES):
             draft.evidence.pop(fact, None)
         if len(draft.nodes) == 1 and draft.options.nodes is None:
-            draft.options = replace(draft.options, nodes=1)  # unlike one node's file, this is all there is
+            # unlike a single node's file, this describes the entire cluster
+            draft.options = replace(draft.options, nodes=1)
 
     def _take_sync(self, draft: Draft, at: At, names: str) -> None:
         policy = self.live.sync
@@ -159,7 +163,7 @@ class LiveImporter:
             take_sync(draft, at, "off")
 
     def _differences(self, primary: Survey) -> list[str]:
-        """Return how single servers, roles or databases differ from the lab, whose servers are all alike."""
+        """Return warnings about servers, roles or databases that differ from the lab, where all servers are alike."""
         found = []
         for name, survey in self.surveys.items():
             if survey is None:
@@ -179,9 +183,12 @@ class LiveImporter:
 
 
 async def live_readers(attached: AttachedSpec, file: str) -> list[tuple[Importer, Source]]:
-    """Return what ``import_files`` needs to read a running cluster. file: its name in messages.
+    """Return the importers and sources with which ``import_files`` reads a running cluster.
 
-    Raises ClusterError if its primary or its manager does not answer, or is not the one that was attached.
+    Raises ClusterError if the primary or the manager does not respond, or is not the one that was attached.
+
+    Args:
+        file: The name to use for the cluster in messages.
     """
     async with _with_passwords(replace(attached, allow=())) as reachable:
         cluster = unrecorded(reachable)
@@ -198,7 +205,7 @@ async def live_readers(attached: AttachedSpec, file: str) -> list[tuple[Importer
 
 @contextlib.asynccontextmanager
 async def _with_passwords(attached: AttachedSpec) -> AsyncIterator[AttachedSpec]:
-    """The file of a Compose project names no passfile, because its containers know the passwords."""
+    """Yield the spec with a temporary passfile for a Compose project, whose passwords are in its containers."""
     if not attached.compose or "passfile" in attached.connection:
         yield attached
         return

@@ -1,4 +1,4 @@
-"""The machines of an attached cluster during one command: their agents, and what those have found out."""
+"""The machines of an attached cluster during one command: their agents, and the facts that the agents report."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import HasServers
 
 HERE: Final = "this machine"
-"""Where hooks run. It has an agent too, so that they are undone when the tool is killed."""
+"""The machine on which hooks run. It has an agent too, so that hooks are undone if Outlast is killed."""
 
 _BACKEND: Final = """
 SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_setting('port')::int
@@ -37,7 +37,11 @@ SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_s
 
 @dataclass(frozen=True, slots=True)
 class MachineFacts:
-    """A node's machine. address, port: of its server, for its peers. The rest: see ``carried.capabilities``."""
+    """Facts about a node's machine.
+
+    ``address`` and ``port`` are where the node's peers reach its server. The fields after them come from
+    ``carried.capabilities``.
+    """
 
     data_directory: str
     address: str
@@ -48,7 +52,12 @@ class MachineFacts:
 
 
 class Machines:
-    """Agents by node. problems: why a node's machine cannot be used. recovered: what earlier agents had left."""
+    """The agents on the nodes' machines.
+
+    Attributes:
+        problems: For each machine that cannot be used, the reason.
+        recovered: The faults that earlier agents left behind, and that have now been undone.
+    """
 
     def __init__(self, attached: AttachedSpec, folder: Path, servers: HasServers) -> None:
         self._attached = attached
@@ -62,7 +71,7 @@ class Machines:
         self.access[HERE] = MachineAccess((), sys.executable, journal_folders=(str(folder),))
         self._starting = {name: asyncio.Lock() for name in self.access}
         self.tunnels: dict[int, Tunnel] = {}
-        """To the machines of clients, by their place in client_machines."""
+        """The tunnels to the client machines, by their index in ``client_machines``."""
         self._facts: dict[str, MachineFacts] = {}
         self.problems: dict[str, str] = {}
         self.recovered: list[str] = []
@@ -71,7 +80,11 @@ class Machines:
         """The targets of the faults that are not healed yet, for the quorum guard."""
 
     async def open(self, *, recover: bool) -> None:
-        """Start all agents. recover: have them undo what killed agents left. What fails is noted in problems."""
+        """Start all agents. Failures are recorded in ``problems``.
+
+        Args:
+            recover: Whether the agents undo the faults that killed agents left behind.
+        """
 
         async def enter(name: str) -> None:
             try:
@@ -79,16 +92,16 @@ class Machines:
                 if recover and await agent.ask("recover", self._attached.command_timeout_s):
                     self.recovered.append(f"a fault on {name}")
                 if name != HERE:
-                    with contextlib.suppress(psycopg.Error, OSError):  # asked again once its server is needed
+                    with contextlib.suppress(psycopg.Error, OSError):  # retried when its server is needed
                         await self._identify(name)
             except HostError as error:
                 self.problems[name] = error.message
 
-        await enter(HERE)  # first: it may switch a machine on again
+        await enter(HERE)  # first, because its recovery may power a machine on again
         await asyncio.gather(*(enter(name) for name in self.access if name != HERE))
 
     async def close(self) -> None:
-        """End all agents; each undoes what is still in force."""
+        """Stop all agents and tunnels. Each agent undoes its faults that are still active."""
         agents, self._agents = self._agents, {}
         tunnels, self.tunnels = self.tunnels, {}
         await asyncio.gather(
@@ -96,9 +109,9 @@ class Machines:
         )
 
     async def client_dsns(self, dsn: str) -> list[str]:
-        """Return a connection string for each machine of clients, whose connections leave from there. Raises HostError.
+        """Return a connection string for each client machine that routes through that machine. Raises HostError.
 
-        Only hostaddr differs, so certificates and password files are still matched against the host's name.
+        Only ``hostaddr`` differs, so certificates and password files are still matched against the host name.
         """
         attached, dsns = self._attached, []
         given = {key: str(value) for key, value in conninfo_to_dict(dsn).items()}
@@ -126,7 +139,7 @@ class Machines:
         return dsns
 
     async def agent(self, name: str) -> CarriedAgent:
-        """Return a machine's agent, a new one after a lost connection. Raises HostError."""
+        """Return a machine's agent, starting a new one if the connection was lost. Raises HostError."""
         async with self._starting[name]:
             if name in self._agents and not self._agents[name].is_connected:
                 await self._agents.pop(name).close()
@@ -157,7 +170,11 @@ class Machines:
         return facts.address, facts.port
 
     def lacks(self, *, filters: bool) -> str | None:
-        """Return why faults cannot be injected on these machines. filters: faults that drop packets."""
+        """Return why faults cannot be injected on these machines, or None.
+
+        Args:
+            filters: Whether the fault needs to drop packets.
+        """
         for node in self._attached.nodes:
             if not node.via:
                 return f"Outlast has no access to the machine of {node.name}; set `via` for the node, or add a hook"
@@ -172,7 +189,7 @@ class Machines:
         return None
 
     async def _identify(self, name: str) -> MachineFacts:
-        """Prove that ``via`` leads to the node's own machine: the agent must find our connection's backend there."""
+        """Prove that ``via`` leads to the node's machine: the agent must find the backend of a new connection there."""
         agent, timeout_s = await self.agent(name), scaled(ANSWER_TIMEOUT_S)
         async with await self._servers.connect(name, timeout_s=scaled(2.0)) as connection:
             ((pid, client_port, address, port),) = await fetch_within(connection, _BACKEND, timeout_s)

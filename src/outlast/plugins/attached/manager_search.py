@@ -1,4 +1,4 @@
-"""Looks for the manager of servers that were found, and reports one that seems to be there but cannot be asked."""
+"""Finds the manager of discovered servers, and warns about one that seems to exist but cannot be reached."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ LOG: Final = logging.getLogger(__name__)
 
 
 async def ask_host(address: str, found: Discovered) -> None:
-    """Add what the first manager reports that listens on a server's machine."""
+    """Try each manager on a server's machine, and store the first one's report in ``found``."""
     for manager in ATTACHMENTS.values():
         with contextlib.suppress(ClusterError):
             await manager.ask_host(address, found)
@@ -30,7 +30,7 @@ async def ask_host(address: str, found: Discovered) -> None:
 
 
 async def ask_beside_servers(nodes: Sequence[NodeView], found: Discovered) -> None:
-    """Take the manager that listens on the machine of a server that was found, if it lists that server."""
+    """Look for a manager on each discovered server's machine, and accept it if it lists that server."""
     for node in nodes:
         if not node.port or is_local(node.address):
             continue
@@ -45,9 +45,12 @@ async def ask_beside_servers(nodes: Sequence[NodeView], found: Discovered) -> No
 
 
 async def report_missed_manager(dsn: str | None, found: Discovered) -> None:
-    """Warn if a cluster for which no manager was found seems to have one. dsn: of one of its servers.
+    """Warn if a cluster seems to have a manager although none was found.
 
     Raises ClusterError instead if the user gave certificates for a manager's API.
+
+    Args:
+        dsn: The connection string of one of the cluster's servers.
     """
     reason = await _sign_of_manager(dsn, found.unreachable) if dsn else ""
     reason = reason or found.unreachable
@@ -60,7 +63,7 @@ async def report_missed_manager(dsn: str | None, found: Discovered) -> None:
 
 
 async def _sign_of_manager(dsn: str, unreachable: str) -> str:
-    """Return which manager has left a sign on a server and how to reach it, or ""."""
+    """Return a message that names the manager whose traces a server shows, and how to reach it, or ""."""
     with contextlib.suppress(psycopg.Error, OSError):
         connecting = open_connection(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
         async with await connecting as connection:
@@ -72,5 +75,5 @@ async def _sign_of_manager(dsn: str, unreachable: str) -> str:
 
 @functools.cache
 def _warn_once(message: str) -> None:
-    """A Compose project that is starting is discovered again every second."""
+    """Log each warning only once, because a Compose project is rediscovered every second while it starts."""
     LOG.warning("warning: %s", message)

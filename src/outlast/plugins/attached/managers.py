@@ -1,4 +1,4 @@
-"""What a manager's plugin provides so that its clusters can be attached. It lists that under ``attachments``."""
+"""The interface through which a manager's plugin supports attaching. Plugins register it under ``attachments``."""
 
 from __future__ import annotations
 
@@ -23,14 +23,17 @@ URL: Final = ("http://", "https://")
 LOOK_TIMEOUT_S: Final = 3.0
 MOVE_TIMEOUT_S: Final = 90.0
 UNKNOWN_OUTAGE_S: Final = 60.0
-"""The longest outage that is allowed where nothing is known of a manager's timeouts."""
+"""The downtime limit for a cluster whose manager's timeouts are unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class WantedLeader:
-    """What a manager reports. leader: None while no node is to lead. paused: whether automatic failover is off.
+    """The leadership state that a manager reports.
 
-    scope: its name for the cluster, as the key ``scope`` pins it.
+    Attributes:
+        leader: The node that should be the primary, or None if there is none.
+        paused: Whether automatic failover is off.
+        scope: The manager's name for the cluster, which the ``scope`` key pins.
     """
 
     leader: str | None
@@ -39,14 +42,14 @@ class WantedLeader:
 
 
 class PrimaryManager(Protocol):
-    """Knows which node is to lead, and can be asked for another.
+    """A client of a cluster manager, which reports the leader and performs switchovers.
 
-    ``switchover`` is given a target that is streaming and caught up. Only a manager that sets ``checks_lag = True``
-    may be left to choose.
+    ``switchover`` is given a target that is streaming and caught up. Only a manager that sets ``checks_lag =
+    True`` may be left to choose the target.
     """
 
     async def leadership(self) -> WantedLeader:
-        """Return which node is to lead. Raises OSError when it does not answer."""
+        """Return the leadership state. Raises OSError if the manager does not respond."""
         ...
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
@@ -54,7 +57,7 @@ class PrimaryManager(Protocol):
         ...
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Ask for another primary: target, or its own choice. Raises ClusterError when it refuses."""
+        """Switch over to ``target``, or to the manager's choice if it is None. Raises ClusterError if refused."""
         ...
 
 
@@ -63,12 +66,12 @@ class HasOutageBound(Protocol):
     """A manager whose timeouts can be read."""
 
     async def outage_s(self) -> float:
-        """Return the longest outage that they allow. Raises OSError when it does not answer."""
+        """Return the longest outage that the timeouts allow. Raises OSError if the manager does not respond."""
         ...
 
 
 class ApiSecrets(Protocol):
-    """Fetches what a manager's API asks for from where the cluster keeps it."""
+    """Fetches the credentials for a manager's API from where the cluster stores them."""
 
     async def login(self) -> tuple[str, str] | None:
         """Return the user and the password, if there are any. Raises UnavailableError."""
@@ -81,10 +84,13 @@ class ApiSecrets(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ManagerAccess:
-    """The keys of an attached cluster's file that say how to reach its manager. apis: URLs by node.
+    """The settings from an attached cluster's file that are needed to reach its manager.
 
-    places: the host and port of each node's server. secrets: given by the cluster's platform.
-    clients: the connection string of the clients' route, which may lead through the manager.
+    Attributes:
+        apis: The API URL of each node.
+        places: The host and port of each node's server.
+        secrets: The source of credentials that the cluster's platform provides, if any.
+        clients: The connection string of the clients' route, which may lead through the manager.
     """
 
     apis: Mapping[str, str]
@@ -100,9 +106,14 @@ class ManagerAccess:
 
 @dataclass(frozen=True, slots=True)
 class ListedMember:
-    """A node as a manager lists it. leads: whether it is to take writes. api: the URL of its REST API, or "".
+    """A node as a manager lists it. The optional strings are "" if unknown.
 
-    scope, system_id: of its cluster. slot: the replication slot that its peers keep for it. Each is "" if unknown.
+    Attributes:
+        leads: Whether the manager considers it the leader.
+        api: The URL of its REST API.
+        scope: The manager's name for its cluster.
+        system_id: The system identifier of its cluster.
+        slot: The replication slot that its peers keep for it.
     """
 
     name: str
@@ -118,9 +129,11 @@ class ListedMember:
 
 @dataclass(slots=True)
 class Discovered:
-    """What managers have reported so far. The fields become the keys of those names in the cluster's file.
+    """What managers have reported so far. Most fields become the keys of the same name in the cluster file.
 
-    tls: as the user gave it. unreachable: why a manager that seems to be there could not be asked, with the remedy.
+    Attributes:
+        tls: The certificate files that the user gave.
+        unreachable: Why a manager that seems to exist could not be queried, and how to fix that.
     """
 
     name: str = ""
@@ -136,7 +149,11 @@ class Discovered:
 
 @dataclass(frozen=True, slots=True)
 class MonitorLogin:
-    """A manager's own PostgreSQL server in a container. process: matches the title of one of its processes."""
+    """How to find and log in to a manager's own PostgreSQL server in a container.
+
+    Attributes:
+        process: Matches the title of one of that server's processes.
+    """
 
     process: re.Pattern[str]
     database: str
@@ -144,14 +161,16 @@ class MonitorLogin:
 
 
 class ManagerAttachment:
-    """Finds the clusters of one manager. Override what applies; nothing here may write to a cluster.
+    """Discovers the clusters of one manager. Subclasses override what applies, and must never write to a cluster.
 
     Attributes:
-        process: The manager's program on each node, "" if it has none that Outlast may signal.
-        monitor: Its own server, if it has one.
-        superusers: The environment variables in which its images take a password, each with the user's variable.
-        sign: A query that returns a row on a server that it seems to manage, or "".
-        how_to_reach: What the user should add to ``outlast attach`` when there is a sign of it and it was not found.
+        process: The manager's program on each node, or "" if it has none that Outlast may signal.
+        monitor: The manager's own PostgreSQL server, if it has one.
+        superusers: The environment variables from which its images take a password, each with the variable
+            for the user name.
+        sign: A query that returns a row on a server that seems to be managed by it, or "".
+        how_to_reach: What the user should add to ``outlast attach`` if ``sign`` matches but the manager was
+            not found.
     """
 
     name: str
@@ -166,28 +185,29 @@ class ManagerAttachment:
         return False
 
     async def ask(self, source: str, found: Discovered) -> None:
-        """Add what the manager reports at a source that it recognises. Raises ClusterError if it does not answer."""
+        """Query a recognised source and store the result in ``found``. Raises ClusterError if it is unreachable."""
 
     def read_settings(self, settings: Mapping[str, object], found: Discovered) -> None:
-        """Add the synchronous mode and the outage that the manager's configuration gives."""
+        """Store the synchronous mode and the expected outage of the manager's configuration in ``found``."""
 
     async def ask_host(self, address: str, found: Discovered) -> None:
-        """Add what the manager reports at its usual port on a server's machine. Raises ClusterError as ``ask`` does."""
+        """Like ``ask``, but query the manager's default port on a server's machine."""
 
     async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
-        """Add the nodes that the other end of a connection lists. A psycopg.Error means that it lists none."""
+        """Store the nodes that a connection's endpoint lists in ``found``. A psycopg.Error means it lists none."""
 
     async def read_configuration(
         self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
-        """Fill in what a lab needs to behave like the cluster. Raises OSError or psycopg.Error.
+        """Fill ``live`` with what a lab needs to behave like the cluster. Raises OSError or psycopg.Error.
 
-        If the cluster's file names no manager, this is also asked of those that it cannot name, which then check first.
+        If the cluster file names no manager, this is also called on every attachment that is not a
+        ``SwitchoverAttachment``. Those must first check that their manager is present.
         """
 
 
 class SwitchoverAttachment(ManagerAttachment, ABC):
-    """One whose manager can move the primary. Its name is a value of the key ``manager``."""
+    """An attachment whose manager can switch over. Its name is a valid value of the ``manager`` key."""
 
     @abstractmethod
     def missing(self, access: ManagerAccess) -> str | None:

@@ -1,4 +1,4 @@
-"""What a plugin provides for clusters that run on an orchestrator. It lists that under ``platforms``."""
+"""The interface for clusters that run on an orchestrator. Plugins register it under ``platforms``."""
 
 from __future__ import annotations
 
@@ -18,12 +18,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class PlatformRequest:
-    """What the user asks a platform to find.
+    """A user's request to discover a cluster on a platform.
 
     Attributes:
-        name: Of the lab, if it was stated.
-        options: The platform's options that were stated, by name. It refuses those that it does not know.
-        earlier: Returns the ``AttachedSpec`` in the file that a lab of some name will be written to, if there is one.
+        name: The name of the lab, if the user gave one.
+        options: The platform-specific options that the user gave. The platform rejects unknown ones.
+        earlier: Given a lab name, returns the ``AttachedSpec`` in the file that would be overwritten, or
+            None.
     """
 
     url: str

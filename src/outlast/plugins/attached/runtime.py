@@ -15,10 +15,10 @@ if TYPE_CHECKING:
 
 
 class AttachedRuntime:
-    """See ``Runtime`` and ``AdoptsClusters`` in outlast.hosts.runtimes."""
+    """Implements ``Runtime`` and ``AdoptsClusters`` from ``outlast.hosts.runtimes``."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why the user's hosts cannot have something."""
+        """Return why an ability is unavailable. Attached hosts have none of them."""
         return f"Outlast cannot control the {ability} of an attached cluster's hosts"
 
     async def create(self, folder: Path, plan: LabPlan) -> AttachedLab:
@@ -29,22 +29,23 @@ class AttachedRuntime:
         )
 
     def open(self, folder: Path) -> AttachedLab:
-        """Find a lab again."""
+        """Open an existing lab."""
         return AttachedLab.open(folder)
 
     def remains(self, folder: Path) -> AttachedLab:
-        """Return a lab of which nothing but its folder is known."""
+        """Return a lab of which only the directory is known."""
         return AttachedLab(folder, ())
 
     def require(self, lab: Lab, act: str) -> None:
-        """Raise UnavailableError unless the user has allowed an act."""
-        from outlast.plugins.attached.spec import attached  # here: a listing of labs does without pydantic
+        """Raise UnavailableError unless the user has allowed the action."""
+        # imported lazily: listing labs does not need pydantic
+        from outlast.plugins.attached.spec import attached
 
         attached(lab).require(act)
 
     def system(self) -> System[Any]:
         """Return the system of attached clusters."""
-        from outlast.plugins.attached.system import AttachedSystem  # here: it imports psycopg
+        from outlast.plugins.attached.system import AttachedSystem  # imported lazily: it loads psycopg
 
         return AttachedSystem()
 

@@ -1,4 +1,4 @@
-"""Holds a run on an attached cluster to the ``limits`` and ``abort_when`` of its file."""
+"""Enforces the ``limits`` and ``abort_when`` settings of an attached cluster's file during a run."""
 
 from __future__ import annotations
 
@@ -41,9 +41,10 @@ MB: Final = 1024**2
 
 
 def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = None) -> DrillSpec:
-    """Return the drill with no workload faster than limits.rate. Raises UnavailableError for one that may not run.
+    """Return the drill with each workload capped at limits.rate. Raises UnavailableError if it may not run.
 
-    cluster: if given, the connection probe and the clients that are pinned to its nodes count towards the rate.
+    Args:
+        cluster: If given, the connection probe and the clients pinned to its nodes count towards the rate.
     """
     attached.require("load")
     limits = attached.limits
@@ -107,7 +108,7 @@ def _rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> f
 
 
 async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-    """Await work. Once the cluster passes a limit, cancel it, let it heal, and raise AbortedError."""
+    """Await ``work``. If a limit is exceeded, cancel it, wait for its cleanup, and raise AbortedError."""
     began_ns = now_ns()
     watches = _watch(cluster, recordings), _watch_tunnels(cluster, began_ns)
     tasks = [asyncio.create_task(one) for one in (work, *watches)]
@@ -124,7 +125,7 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
 
 
 async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:
-    """Apart from ``_watch``, whose queries wait for a relay that is being replaced."""
+    """Check the tunnels. This is separate from ``_watch``, whose queries block while a relay is replaced."""
     while True:
         _check_tunnels(cluster, since_ns)
         await asyncio.sleep(EVERY_S)
@@ -163,13 +164,13 @@ def _hold(key: str, value: float, limit: float | None) -> None:
 
 
 async def _sample(cluster: AttachedServers, recordings: Path) -> list[tuple[float, float]]:
-    """Return each node's usage, and note when its server started, by which the recordings may identify it."""
+    """Return each node's usage. Also record its server's start time, which may identify it in the recordings."""
     return await asyncio.gather(*(_usage(cluster, node.name, recordings) for node in cluster.spec.nodes))
 
 
 async def _usage(cluster: AttachedServers, node: str, recordings: Path) -> tuple[float, float]:
-    """Return the size of our schema on a node in MB, and the longest replay lag of its standbys in seconds."""
-    with contextlib.suppress(psycopg.Error, OSError):  # nodes that are down are what drills are about
+    """Return the size of the workload's schema on a node in MB, and its standbys' longest replay lag in seconds."""
+    with contextlib.suppress(psycopg.Error, OSError):  # nodes are expected to be down during a drill
         async with await cluster.connect(node) as connection:
             ((started,),) = await fetch_within(connection, f"SELECT {_SERVER_START}", LOOK_TIMEOUT_S)
             note_servers(recordings, {started: node})
@@ -180,7 +181,7 @@ async def _usage(cluster: AttachedServers, node: str, recordings: Path) -> tuple
 
 
 async def check_alerts(abort_when: AbortWhen) -> None:
-    """Raise AbortedError when one of the named alerts is firing, or Prometheus cannot say that none is."""
+    """Raise AbortedError if a watched alert is firing, or if Prometheus cannot be queried."""
     if not abort_when.prometheus:
         return
     query = urlencode({"query": 'count by (alertname) (ALERTS{alertstate="firing"})'})

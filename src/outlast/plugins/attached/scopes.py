@@ -9,7 +9,7 @@ from outlast.plugins.attached.spec import as_name
 
 
 def scopes_of(members: Sequence[ListedMember]) -> list[str]:
-    """Return the clusters that members belong to."""
+    """Return the distinct scopes (cluster names) of the members, sorted."""
     return sorted({member.scope for member in members})
 
 
@@ -21,10 +21,10 @@ def matching_scopes(
     places: Collection[tuple[str, int]] = (),
     names: Collection[str] = (),
 ) -> list[str]:
-    """Return the clusters that some servers may be.
+    """Return the scopes that a set of servers may belong to.
 
-    Another system identifier rules a cluster out. Clones share theirs, and are told apart by the servers' replication
-    slots, then by their addresses, then by their names.
+    A different system identifier rules a scope out. Clones share their identifier, so they are distinguished
+    by the servers' replication slots, then by their addresses, then by their names.
     """
     if any(system_ids):
         members = [member for member in members if member.system_id in system_ids]

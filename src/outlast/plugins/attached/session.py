@@ -1,4 +1,4 @@
-"""One command's use of an attached cluster: what it sets up there, and removes again however the command ends."""
+"""One command's session on an attached cluster. What it sets up there is removed however the command ends."""
 
 from __future__ import annotations
 
@@ -37,20 +37,20 @@ LOG: Final = logging.getLogger(__name__)
 SQL_TIMEOUT_S: Final = 15.0
 IDLE_TIMEOUT_S: Final = 5.0
 SCHEMA_NOTE: Final = "schema-created"
-"""A file in the lab's folder, there from before the schema is created until after it is dropped."""
+"""A marker file in the lab directory. It exists from before the schema is created until after it is dropped."""
 CLEANING_TIMEOUT_S: Final = 120.0
 
 
 @runtime_checkable
 class HasJanitor(Protocol):
-    """A cluster on a platform where Outlast creates objects, which cannot undo themselves as agents do."""
+    """A cluster on a platform where Outlast creates objects that, unlike agents, cannot clean up after themselves."""
 
     def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Have the load's schema dropped if this process dies within a with block."""
+        """Ensure that the workload's schema is dropped if this process dies inside the with block."""
         ...
 
     async def remove_leftovers(self) -> list[str]:
-        """Remove the objects that a dead Outlast left, on whichever machine it ran, and name them."""
+        """Remove the objects that a killed Outlast process on any machine left behind, and return their names."""
         ...
 
 
@@ -58,8 +58,12 @@ class HasJanitor(Protocol):
 async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[None]:
     """Reserve an attached cluster for a with block and clean up afterwards.
 
-    faults: whether agents are started, if any fault is allowed; they first undo what a killed run left.
-    Raises UnavailableError while another command uses it. What cannot be removed is a warning: the verdict stands.
+    Raises UnavailableError while another command uses the cluster. A failed cleanup is only a warning, and
+    does not change the verdict.
+
+    Args:
+        faults: Whether to start the agents, provided that any fault is allowed. They first undo what a killed
+            run left behind.
     """
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
         if isinstance(cluster, HasJanitor):
@@ -73,16 +77,18 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
             await cluster.machines.open(recover=True)
         if (
             faults and not cluster.machines.problems
-        ):  # whatever faults/journal.py still lists is undone by now
+        ):  # every fault that the journal still lists has been undone by now
             shutil.rmtree(cluster.lab.folder / "injections", ignore_errors=True)
         yield
 
 
 @contextlib.asynccontextmanager
 async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> AsyncIterator[None]:
-    """Keep this machine's other commands from acting on the cluster. Raises UnavailableError while one does.
+    """Lock the cluster against other commands on this machine. Raises UnavailableError if one is using it.
 
-    cleaning: this process cleans up after a killed command, so the next command waits for it instead.
+    Args:
+        cleaning: Whether this process is cleaning up after a killed command. If so, the next command waits
+            for it instead of failing.
     """
     folder, name = cluster.lab.folder, cluster.lab.name
     busy = f"Outlast is still cleaning up {name} after a command that was killed"
@@ -103,7 +109,7 @@ async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> Async
 
 
 async def remove_leftovers(cluster: AttachedServers) -> list[str]:
-    """Remove what dead commands left on the platform, and name it. A failure goes into machines.problems."""
+    """Remove what killed commands left on the platform, and list it. A failure goes into ``machines.problems``."""
     try:
         return await cluster.remove_leftovers() if isinstance(cluster, HasJanitor) else []
     except OutlastError as error:
@@ -112,9 +118,10 @@ async def remove_leftovers(cluster: AttachedServers) -> list[str]:
 
 
 async def prepare_load(cluster: AttachedServers) -> None:
-    """Create the load's schema unless this session has, and make sure that clients end up in it.
+    """Create the workload's schema once per session, and check that clients are confined to it.
 
-    Raises UnavailableError when a load is not allowed or not possible, ClusterError without a primary.
+    Raises UnavailableError if a workload is not allowed or not possible, and ClusterError if there is no
+    primary.
     """
     cluster.attached.require("load")
     if cluster.has_schema:
@@ -149,9 +156,10 @@ async def prepare_load(cluster: AttachedServers) -> None:
 
 
 def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[str] | None = None) -> None:
-    """Raise ConfigError for a stated timeout of connections that a relay on another machine makes for the clients.
+    """Raise ConfigError if a workload sets a timeout that has no effect because its clients use a relay.
 
-    working: see ``AttachedServers.relayed_timeouts``.
+    Args:
+        working: The timeouts that still work. See ``AttachedServers.relayed_timeouts``.
     """
     if any(machine != LOCAL for machine in attached.client_machines):
         working = ("query",)
@@ -165,9 +173,12 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[
 
 
 async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
-    """Drop the schema and role of a load, whichever machine created them, and return what was dropped.
+    """Drop the workload's schema and role, whichever machine created them, and return what was dropped.
 
-    wait_s: how long to wait for a primary. Raises ClusterError, and UnavailableError while a load is running.
+    Raises ClusterError on failure, and UnavailableError while another workload is running.
+
+    Args:
+        wait_s: How long to wait for a primary.
     """
     try:
         async with await _primary(cluster, wait_s) as primary:
@@ -182,7 +193,11 @@ async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
 
 
 async def node_names(cluster: AttachedServers) -> dict[str, str]:
-    """Return the nodes' names by host:port, and by SERVER_ADDRESS where that tells them apart (behind a balancer)."""
+    """Return a map from addresses to node names.
+
+    Its keys are each node's ``host:port``, and its ``SERVER_ADDRESS`` if that is unique. Clients behind a
+    balancer need the latter.
+    """
     addresses = {}
     for node in cluster.attached.nodes:
         with contextlib.suppress(psycopg.Error, OSError):
@@ -201,7 +216,7 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
 
 
 async def _verify_load(cluster: AttachedServers) -> None:
-    """Raise WrongTargetError unless the nodes, and the route from each machine of clients, lead to the cluster."""
+    """Raise WrongTargetError unless the nodes, and the route from each client machine, lead to the cluster."""
     servers = await cluster.verify()
     if servers and (cluster.reached().clients or cluster.attached.client_machines):
         for dsn in await cluster.machines.client_dsns(cluster.routes()[0].dsn):
@@ -224,7 +239,7 @@ async def _refresh_sync(cluster: AttachedServers) -> None:
 
 
 async def _probe_as_clients(cluster: AttachedServers) -> None:
-    """Find out what the load's clients get: their role and their route may differ from ours."""
+    """Probe the refused functions and synchronous_commit as a workload client, whose role and route may differ."""
     if cluster.sync.mode == UNKNOWN:
         await _refresh_sync(cluster)
     routed = (await cluster.machines.client_dsns(cluster.routes()[0].dsn))[0]
@@ -257,7 +272,7 @@ async def _clean_up(cluster: AttachedServers) -> None:
 
 
 async def _primary(cluster: AttachedServers, wait_s: float) -> Connection:
-    """Connect to the primary, with commits as durable as the cluster makes them. Raises ClusterError, psycopg.Error."""
+    """Connect to the primary with ``synchronous_commit = on``. Raises ClusterError or psycopg.Error."""
     name = ""
 
     async def missing() -> str:
@@ -295,7 +310,7 @@ async def _search_path(dsn: str) -> str:
 
 
 async def _check_route(cluster: AttachedServers) -> None:
-    """Choose options with which clients see our schema and no other. A pooler may refuse options, or ignore them."""
+    """Choose connection options that confine clients to the workload's schema. A pooler may reject or ignore them."""
     reason = ""
     for options in (cluster.load_options, "") if cluster.attached.clients else (cluster.load_options,):
         cluster.route_options = options

@@ -1,6 +1,6 @@
-"""What ``outlast attach`` writes of a cluster that is not ours, and a person mends.
+"""The file format of an attached cluster, which ``outlast attach`` generates and the user edits.
 
-Where its servers are, who moves its primary, and what may be done to it. It never holds a password.
+It describes the cluster's servers, its manager and the actions that are allowed. It never holds a password.
 """
 
 from __future__ import annotations
@@ -44,19 +44,19 @@ from outlast.plugins.attached.managers import (
 from outlast.plugins.attached.platforms import PLATFORMS
 
 ATTACHED: Final = "attached"
-"""The system and the runtime of an attached cluster."""
+"""The name of both the system and the runtime of attached clusters."""
 
 ATTACHED_NAME: Final = "attached.json"
 """The file in a lab's folder that holds the AttachedSpec."""
 
 LOAD_NAME: Final = "outlast_load"
-"""The schema of a load, the role that owns it, and the application_name of its clients."""
+"""The name of the workload's schema, of the role that owns it, and the application_name of its clients."""
 
 GRANTS: Final[Mapping[str, str]] = {
     "load": f"clients write to the schema {LOAD_NAME}, which is dropped afterwards",
     "switchover": "Outlast asks the cluster manager to switch over to a standby",
 }
-"""What a person may allow on a cluster that is not ours, besides ``faults=NAME``."""
+"""The actions that the user can allow on an attached cluster, besides ``faults=NAME``."""
 
 OFFERED_FAULTS: Final = (
     "backend_terminate",
@@ -70,7 +70,7 @@ OFFERED_FAULTS: Final = (
 """Faults that need no hook."""
 
 LOCAL: Final = "local"
-"""Among the machines of clients: the one that Outlast runs on."""
+"""The entry in ``client_machines`` for the machine that Outlast runs on."""
 
 _SECRET: Final = re.compile(r"(?i)\bpassword\s*=|://[^/@\s]*:[^/@\s]+@")
 _VIA: Final = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d{1,5})?|docker://\w[\w.-]*")
@@ -84,7 +84,7 @@ def _host(value: object) -> str:
 
 
 def _grants(value: object) -> tuple[str, ...]:
-    """Read permissions: one for each fault of ``faults=a,b``, which YAML may have split at its commas."""
+    """Parse permissions. ``faults=a,b`` becomes one entry per fault, even if YAML has split it at the commas."""
     if not isinstance(value, list | tuple):
         raise ValueError(f"must be a list, got {kind_of(value)}")
     grants: list[str] = []
@@ -168,10 +168,13 @@ _Count = Annotated[int, PlainValidator(whole(0, 10**15))]
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class SafetyLimits:
-    """The most that a run may do; None for no limit.
+    """The limits on a run. None means no limit.
 
-    rate_per_s: of each workload. operations: acknowledged, of all workloads. disk_mb: the size of the load's schema.
-    nodes: how many may be broken at once, those that are unhealthy anyway included.
+    Attributes:
+        rate_per_s: The rate of each workload.
+        operations: The number of acknowledged operations across all workloads.
+        disk_mb: The size of the workload's schema.
+        nodes: How many nodes may be down at once, including those that are already unhealthy.
     """
 
     rate_per_s: RatePerS | None = Field(default=None, validation_alias="rate", serialization_alias="rate")
@@ -185,7 +188,7 @@ class SafetyLimits:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class FaultHook:
-    """A fault as three commands of the user's, in which {node} and {host} stand for the target."""
+    """A fault defined by three user commands, in which ``{node}`` and ``{host}`` are replaced with the target."""
 
     inject: _Argv
     prove: _Argv
@@ -199,10 +202,13 @@ class FaultHook:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AbortWhen:
-    """When a run is stopped and healed.
+    """The conditions under which a run is aborted and its faults are healed.
 
-    lag_s: replay lag of any standby. errors: operations that failed or whose outcome is unknown. prometheus: a URL.
-    alerts: the names of those that count, () for all.
+    Attributes:
+        lag_s: The limit on the replay lag of any standby.
+        errors: The limit on operations that failed or have an unknown outcome.
+        prometheus: The URL of a Prometheus server whose firing alerts abort the run.
+        alerts: The names of the alerts that count, or () for all.
     """
 
     lag_s: DurationS | None = Field(default=None, validation_alias="lag", serialization_alias="lag")
@@ -219,10 +225,13 @@ class AbortWhen:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AttachedNode:
-    """A PostgreSQL server. host, port: as this machine reaches it. api: the URL of its manager's REST API, or "".
+    """A PostgreSQL server.
 
-    via: the way into its machine, see hosts/attached/transport.py. address: at which its peers reach it, if that is
-    not the one at which our connections arrive.
+    Attributes:
+        host: The address at which this machine reaches the server, together with ``port``.
+        api: The URL of its manager's REST API, or "".
+        via: How to run commands on its machine. See hosts/attached/transport.py.
+        address: The address at which its peers reach it, if Outlast's connections arrive at a different one.
     """
 
     name: Name
@@ -235,24 +244,33 @@ class AttachedNode:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AttachedSpec:
-    """A cluster that is not ours.
+    """The description of a user's own cluster. Invalid values raise pydantic.ValidationError.
 
-    compose: the Docker Compose project that it runs in, whose containers know its passwords.
-    monitor: connection string of its manager's monitor. connection: further parameters of libpq for every server, "" of
-    user: libpq's default. clients: connection string that clients of a load take instead of all nodes, for example
-    through a balancer. system_id: PostgreSQL's identifier of the cluster, noted when it is attached. outage_s: the
-    longest outage that its manager's time-outs allow. allow: what may be done to it.
-    dcs: its etcd members or its monitor, as the nodes reach them. start: starts a node's manager on its machine, or its
-    server if there is none. sudo, python, ssh_options: for agents. hooks: by the name of the fault that each replaces.
-    command_timeout_s: of start and of hooks. client_machines: from where clients connect, each LOCAL or a via; a list
-    under clients means the same.
-    scope: its manager's name for it, pinned like system_id. api_ca, api_cert, api_key: see ApiTls.
-    sync: as it was last read from the servers and the manager.
-    Raises pydantic.ValidationError.
+    Attributes:
+        monitor: The connection string of the manager's monitor.
+        compose: The Docker Compose project that the cluster runs in, whose containers hold its passwords.
+        system_id: The PostgreSQL system identifier, which is pinned when the cluster is attached.
+        scope: The manager's name for the cluster, pinned like ``system_id``.
+        api_ca: With ``api_cert`` and ``api_key``, the certificate files for the manager's API. See
+            ``ApiTls``.
+        user: The database user, or "" for libpq's default.
+        connection: Additional libpq parameters for every server.
+        clients: The connection string that workload clients use instead of a list of all nodes, for example
+            that of a balancer.
+        client_machines: The machines from which clients connect, each ``LOCAL`` or a ``via`` value. A list
+            under ``clients`` means the same.
+        sync: The synchronous mode, as it was last read from the servers and the manager.
+        outage_s: The longest outage that the manager's timeouts allow.
+        allow: The actions that are permitted.
+        dcs: The addresses at which the nodes reach the etcd members or the monitor.
+        start: The command that starts a node's manager on its machine, or its server if there is no manager.
+        sudo: With ``python`` and ``ssh_options``, how agents are started.
+        hooks: The user's hooks, by the name of the fault that each replaces.
+        command_timeout_s: The timeout of ``start`` and of hooks.
     """
 
     platform: ClassVar[str] = ""
-    """The name of the ``Platform`` whose subclass this is."""
+    """The name of the ``Platform`` that defines this subclass, or ""."""
     no_answer_hint: ClassVar[str] = "correct host, port and user in the file, then run outlast attach FILE"
 
     name: Name
@@ -323,7 +341,7 @@ class AttachedSpec:
 
     @property
     def manager_name(self) -> str:
-        """Who moves the primary, for messages."""
+        """The name of the manager, for messages."""
         return self.manager
 
     @property
@@ -368,12 +386,15 @@ class AttachedSpec:
         return {node.name: node for node in self.nodes}[name]
 
     def require(self, act: str) -> None:
-        """Raise UnavailableError unless an act is allowed."""
+        """Raise UnavailableError unless an action is allowed."""
         if (refusal := self.refusal(act)) is not None:
             raise refusal
 
     def refusal(self, act: str) -> UnavailableError | None:
-        """Return the error for an act that nobody has allowed, None for one that may be done, as looking always may."""
+        """Return the error for an action that is not allowed, or None.
+
+        Read-only access (``look``) is always allowed.
+        """
         if act == "look" or act in self.allow:
             return None
         if act not in GRANTS and not act.startswith("faults="):
@@ -388,7 +409,7 @@ class AttachedSpec:
         )
 
     def cluster(self) -> ClusterSpec:
-        """Return it as all that runs and reports knows clusters: its nodes' names, and no addresses."""
+        """Return the ``ClusterSpec`` that runs and reports use. It has the nodes' names but not their addresses."""
         nodes = tuple(
             NodeSpec(name=node.name, role="standby" if at else "primary")
             for at, node in enumerate(self.nodes)
@@ -405,7 +426,7 @@ class AttachedSpec:
 
 
 def attached(lab: Lab) -> AttachedSpec:
-    """Return what the user has written about an attached cluster. Raises ConfigError."""
+    """Read the spec that is stored in an attached cluster's lab. Raises ConfigError."""
     return validated(read_document(lab.folder / ATTACHED_NAME))
 
 
@@ -417,7 +438,7 @@ def validated(document: Document) -> AttachedSpec:
 
 
 def as_name(text: str) -> str:
-    """Return a text as a name may be: managers allow more, a dot for one."""
+    """Convert text to a valid name. Managers allow more characters than Outlast does, such as dots."""
     return re.sub(r"[^A-Za-z0-9_-]+", "-", text)[:63].strip("-_") or "node"
 
 

@@ -1,7 +1,7 @@
-"""Reads how an attached cluster replicates: from its primary, and from its manager, which may know more.
+"""Reads an attached cluster's synchronous replication mode from its primary and its manager.
 
-A primary shows what commits wait for now. Only the manager knows whether it names standbys at all, and whether commits
-block or go on when too few are left.
+The primary shows what commits wait for right now. Only the manager knows whether it maintains synchronous
+standbys at all, and whether commits block or continue when too few are left.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ UNKNOWN: Final = "unknown"
 
 @dataclass(frozen=True, slots=True)
 class SyncPolicy:
-    """What a manager is configured to keep up. strict: whether commits block when too few standbys are left."""
+    """A manager's synchronous replication settings. ``strict`` means that commits block without enough standbys."""
 
     mode: Sync
     standbys: int
@@ -39,14 +39,14 @@ class HasSyncPolicy(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class SyncReading:
-    """How a cluster replicates. None stands for what could not be read.
+    """A cluster's synchronous replication mode. A value that could not be read is None.
 
     Attributes:
-        mode: As the key ``sync`` of a cluster.
+        mode: The mode, as in a cluster's ``sync`` key.
         standbys: How many confirmations a commit is configured to wait for.
         strict: Whether commits block when too few standbys are left.
         names: The primary's synchronous_standby_names.
-        commit: synchronous_commit on the primary, with the settings of the user and the database.
+        commit: synchronous_commit on the primary, including overrides for the user and the database.
     """
 
     mode: Sync | Literal["unknown"] = UNKNOWN
@@ -57,7 +57,7 @@ class SyncReading:
 
     @property
     def caveat(self) -> str:
-        """Why commits do not wait although the mode is synchronous; "" if they do, or if it is not."""
+        """Why commits do not wait for a standby although the mode is synchronous, or ""."""
         if self.mode in ("off", UNKNOWN) or self.commit is None:
             return ""
         if self.commit not in WAITING:
@@ -81,7 +81,7 @@ class SyncReading:
 
 
 async def read_sync(seen: Sequence[ServerSighting], manager: object) -> SyncReading:
-    """Return the mode that the servers and their manager, if there is one, show."""
+    """Return the mode according to the servers and, if there is one, their manager."""
     policy = None
     if isinstance(manager, HasSyncPolicy):
         with contextlib.suppress(OSError):
@@ -92,9 +92,9 @@ async def read_sync(seen: Sequence[ServerSighting], manager: object) -> SyncRead
 
 
 def reading_of(settings: Mapping[str, str], policy: SyncPolicy | None) -> SyncReading:
-    """Return the mode of a primary's settings and a manager's policy.
+    """Derive the mode from a primary's settings and a manager's policy.
 
-    With the manager's mode off, synchronous_standby_names may still be set by hand, so the primary decides.
+    If the manager's mode is off, synchronous_standby_names may still be set manually, so the primary decides.
     """
     names, commit = settings.get("synchronous_standby_names"), settings.get("synchronous_commit")
     if policy is not None and policy.mode != "off":

@@ -15,7 +15,7 @@ from outlast.systems.system import System
 
 
 class AttachedSystem(System[AttachedCluster]):
-    """Every step of a bring-up raises UnavailableError."""
+    """The system of attached clusters, which cannot be deployed: every deployment step raises an error."""
 
     name = ATTACHED
     cluster_type = AttachedCluster
@@ -24,11 +24,10 @@ class AttachedSystem(System[AttachedCluster]):
     reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
-        """Return the cluster that a lab is the record of."""
+        """Return the cluster that a lab records."""
         return attached_cluster(lab, spec, attached(lab))
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Refuse."""
         raise unknown_system(self.name)
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
@@ -36,9 +35,7 @@ class AttachedSystem(System[AttachedCluster]):
         return True
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Refuse."""
         raise unknown_system(self.name)
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> AttachedCluster:
-        """Refuse."""
         raise unknown_system(self.name)

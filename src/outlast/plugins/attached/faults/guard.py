@@ -1,4 +1,4 @@
-"""What stands between a fault and an attached cluster: permission, the quorum, identity and candidate checks."""
+"""The checks before a fault is injected into an attached cluster: permission, quorum, identity and candidates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from outlast.systems.base import Cluster, ClusterView
 
 
 class GuardedFault(Fault):
-    """A fault on one attached cluster."""
+    """Wraps a fault in the safety checks of one attached cluster."""
 
     def __init__(self, kind: Fault, cluster: Cluster) -> None:
         assert isinstance(cluster, AttachedServers)
@@ -34,7 +34,7 @@ class GuardedFault(Fault):
             self.probe_s = own.probe_s
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why it is not offered, not allowed or not possible here."""
+        """Return why the fault is not offered, not allowed or not possible on this cluster, or None."""
         attached = self._cluster.attached
         if self.name not in ("switchover", *attached.offered_faults, *attached.hooks):
             offered = ", ".join(sorted(attached.offered_faults))
@@ -45,22 +45,21 @@ class GuardedFault(Fault):
         return denied or self._inner.unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """It takes the values that it takes in a lab."""
+        """Accept the same parameters as the fault does in a lab."""
         self._kind.check_params(params)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Ask the fault that does the work there."""
         self._inner.check_hosts(cluster, targets, params)
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Set it up, if it is allowed."""
+        """Set up the fault, unless it is unavailable."""
         if self.unavailable_reason(cluster) is None:
             await self._inner.set_up(cluster, on, params)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Decide what to do. Raises UnavailableError when it may not be done."""
+        """Run the safety checks and plan the injection. Raises UnavailableError if a check fails."""
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         self.check_hosts(cluster, targets, params)
@@ -79,24 +78,26 @@ class GuardedFault(Fault):
         return injection
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Do it."""
+        """Record the targets as down, check the quorum again, and inject the fault."""
         if self._breaks:
             self._cluster.machines.broken += injection.targets
             self._hold_quorum(injection.targets, ())  # another fault may have been prepared at the same time
         await self._inner.act(cluster, injection)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Return whether it took effect."""
         return await self._inner.effective(cluster, injection)
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Return how it has ended. A hook cannot tell a leak from a recovery, so the kind of fault decides."""
+        """Return how the fault has ended, or None if it is still active.
+
+        A hook cannot distinguish a leak from a recovery, so the kind of fault decides.
+        """
         end = await self._inner.ended(cluster, injection)
         is_recovery = end is not None and end.ending is Ending.LEAKED and not self.lasts
         return End(Ending.RECOVERED, end.evidence) if end is not None and is_recovery else end
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Undo it."""
+        """Heal the fault, and stop counting its targets as down."""
         await self._inner.heal(cluster, injection)
         broken = self._cluster.machines.broken
         for target in injection.targets:
@@ -131,7 +132,10 @@ class GuardedFault(Fault):
                 raise NoCandidateError("; ".join((error.message, *reasons))) from None
 
     async def _verify(self, targets: Sequence[str]) -> None:
-        """Verify the targets, and their machines if the fault uses them. One that is broken was verified before."""
+        """Verify the targets, and their machines if the fault uses them. Targets of active faults are skipped.
+
+        Those were verified before their fault was injected.
+        """
         machines = self._cluster.machines
         uses_machines = (
             isinstance(self._inner, SteppedFault) and self.name not in self._cluster.attached.hooks
@@ -153,7 +157,7 @@ class GuardedFault(Fault):
 
 
 def _made_there(kind: Fault, cluster: AttachedServers) -> Fault:
-    """Return what injects a fault on this cluster: the fault itself only if it needs no machine."""
+    """Return the implementation of a fault for this cluster. A fault that needs no machine access is unchanged."""
     if kind.name in cluster.attached.hooks:
         return HookFault(kind.name, cluster)
     if is_container_switch(kind.name, cluster.attached):

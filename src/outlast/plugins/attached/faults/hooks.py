@@ -1,4 +1,4 @@
-"""Faults that are the user's own commands (IPMI, a cloud API, a hypervisor), and the power switch of containers."""
+"""Faults that run the user's own commands (IPMI, a cloud API, a hypervisor), and powering off containers."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ from outlast.systems.base import Cluster
 
 
 def is_container_switch(name: str, attached: AttachedSpec) -> bool:
-    """Return whether a fault is one that Docker itself can do to every node."""
+    """Return whether the fault is a power-off and every node is a Docker container."""
     return name == "host_power_off" and all(str(node.via).startswith(DOCKER) for node in attached.nodes)
 
 
 class HookFault(SteppedFault):
-    """Runs a hook on this machine. It bit when ``prove`` succeeds, having failed just before."""
+    """Runs a hook on this machine. The fault took effect if ``prove`` fails before it and succeeds afterwards."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs the agent on this machine."""
+        """Return why this machine's agent, which runs the hooks, is unavailable, or None."""
         return self.machines.problems.get(HERE)
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Make sure that the proof can fail."""
+        """Return the hook's commands, after checking that ``prove`` fails without the fault."""
         if (await self._proof(target)).bit:
             raise HostError(
                 f"the 'prove' command of the hook {self.name} succeeds on {target} even before the fault is "
@@ -34,7 +34,7 @@ class HookFault(SteppedFault):
         return MachineAction(HERE, [self.command(hook.inject, target)], [self.command(hook.heal, target)])
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Run the proof for each target."""
+        """Run the ``prove`` command for each target."""
         effects = [await self._proof(target) for target in injection.targets]
         return Effect(all(effect.bit for effect in effects), "; ".join(effect.words for effect in effects))
 
@@ -59,14 +59,17 @@ class HookFault(SteppedFault):
 
 
 class ContainerPowerOff(HookFault):
-    """``docker kill``, and ``docker start`` to heal. An agent inside would die with the container."""
+    """Powers a container off with ``docker kill``, and heals it with ``docker start``.
+
+    The commands run on this machine, because an agent inside the container would die with it.
+    """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs the agents inside all the same, to prove that these are the right containers."""
+        """Still require agents inside the containers, which prove that these are the right ones."""
         return self.machines.lacks(filters=False)
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Refuse a container that would not be there to be started again."""
+        """Reject a container that was started with ``--rm``, because it could not be started again."""
         await self.machines.facts(target)
         argv = ["docker", "inspect", "--format={{.HostConfig.AutoRemove}}", self._hook(target).inject[-1]]
         here = await self.machines.agent(HERE)

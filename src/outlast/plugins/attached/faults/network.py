@@ -1,7 +1,7 @@
 """Partitions and black holes on an attached cluster: one nftables table on each target, and nothing on its peers.
 
-The proof uses only ports that the cluster uses anyway, since firewalls let nothing else through: connections from the
-target to its peers that worked just before must now get no answer.
+To verify the fault, connections from the target to its peers that worked just before must now get no
+response. They use only the cluster's own ports, because firewalls may block all others.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ _STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"
 
 
 class CarriedCut(SteppedFault):
-    """net_partition and net_blackhole, between the nodes and the ``dcs`` of the cluster's file."""
+    """Implements net_partition and net_blackhole among the nodes and the ``dcs`` addresses in the cluster file."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs agents that may filter packets, and the addresses of whoever elects the primary."""
+        """Require agents that can filter packets and, for a partition of a managed cluster, the ``dcs`` addresses."""
         if reason := self.machines.lacks(filters=True):
             return reason
         if self.name == "net_partition" and self.attached.manager != "none" and not self.attached.dcs:
@@ -41,14 +41,14 @@ class CarriedCut(SteppedFault):
         return None
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Make the target's table, and try the connections that it will cut."""
+        """Build the target's nftables table, and check that the connections which it will cut work now."""
         places = {node.name: await self.machines.place(node.name) for node in self.attached.nodes}
         await self._check_addresses({address for address, _port in places.values()})
         places |= {member: (member.split(":")[0], int(member.split(":")[1])) for member in self.attached.dcs}
         own, action = places[target][0], MachineAction(target)
         rules, links = [], []
         for rule in cut_rules(self.cluster, injection, self.attached.dcs):
-            if rule.ports and self.name == "net_partition":  # the usual ports stand for those of this cluster
+            if rule.ports and self.name == "net_partition":  # replace the default ports with this cluster's
                 rule = replace(
                     rule, ports=tuple(places[name][1] for name in (*rule.sources, *rule.destinations))
                 )
@@ -87,7 +87,7 @@ class CarriedCut(SteppedFault):
         return action
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Try the same connections again."""
+        """Check that the connections which worked before the fault now fail."""
         words = []
         for action in actions_of(injection):
             if reached := await self._reached(action, scaled(KNOCK_S)):
@@ -109,7 +109,7 @@ class CarriedCut(SteppedFault):
 
 
 def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> list[Rule]:
-    """Return the rules of a partition or black hole, between names. Raises ConfigError for one that is not offered."""
+    """Return the rules of a partition or black hole, by host name. Raises ConfigError for unsupported options."""
     params, targets = injection.params, injection.targets
     if injection.fault == "net_blackhole":
         peers = far_ends(cluster, str(params["peers"]))
@@ -129,7 +129,11 @@ def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> l
 
 
 async def answering(agent: CarriedAgent, peers: dict[str, Any], timeout_s: float) -> dict[str, Any]:
-    """Return those peers that answer an agent. peers: the arguments of ``carried.knock`` by name."""
+    """Return the peers that respond to an agent.
+
+    Args:
+        peers: The arguments of ``carried.knock`` for each peer, by name.
+    """
     results = await asyncio.gather(
         *(agent.ask("knock", timeout_s=timeout_s, **way) for way in peers.values())
     )

@@ -1,4 +1,4 @@
-"""Killed and paused processes, and machines that appear to be off or frozen, on an attached cluster."""
+"""Faults that kill or pause processes on an attached cluster, or make a machine appear to be off or frozen."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ KNOCK_S: Final = 0.5
 
 
 class CarriedSignal(SteppedFault):
-    """A signal to a node's server or manager.
+    """Sends a signal to a node's server or manager.
 
-    A fault of the whole host signals both, after dropping all TCP and UDP except SSH. Peers and clients see a dead
-    machine, which stays up so that it can undo this by itself.
+    A host fault signals both, after dropping all TCP and UDP traffic except SSH. Peers and clients see a dead
+    machine, but it stays up so that its agent can undo the fault.
     """
 
     @property
@@ -39,7 +39,7 @@ class CarriedSignal(SteppedFault):
         return self.name.startswith("host_")
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs agents, and a way to start what it kills."""
+        """Require agents and, for a fault that kills processes, a ``start`` command."""
         if reason := self.machines.lacks(filters=self._whole_host):
             return reason
         if self._kills and not self.attached.start:
@@ -50,7 +50,7 @@ class CarriedSignal(SteppedFault):
         return None
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Find the processes."""
+        """Find the target's processes, and return the steps that signal them and those that undo that."""
         facts, agent = await self.machines.facts(target), await self.machines.agent(target)
         manager = self._manager and f"{self._manager} of {facts.data_directory}"  # not another cluster's
         known = dict.fromkeys((MANAGER, self._manager), manager) if manager else {}
@@ -88,7 +88,7 @@ class CarriedSignal(SteppedFault):
         return action
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The processes are gone or stopped; a whole host is also silent to a peer."""
+        """Check that the processes are gone or stopped. After a host fault, a peer must also get no response."""
         count = 0
         for action in actions_of(injection):
             agent = await self.machines.agent(action.machine)
@@ -118,12 +118,12 @@ class CarriedSignal(SteppedFault):
         )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """A killed process has been restarted, by systemd for example; a paused one runs again or is gone."""
+        """Detect that a killed process was restarted (by systemd, say), or a paused one resumed or was replaced."""
         (target,) = injection.targets
         action = next(action for action in actions_of(injection) if action.machine == target)
         agent = await self.machines.agent(target)
         if self._whole_host and self._kills:
-            return None  # the packet filter hides whatever is restarted; the healing reports a lost agent
+            return None  # the packet filter hides any restart, and heal() reports a lost agent
         for which, before in action.before.items():
             states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}
             what = f"{'PostgreSQL' if which.startswith('/') else self._manager} on {target}"

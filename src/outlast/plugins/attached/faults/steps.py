@@ -1,4 +1,7 @@
-"""Faults as steps for carried agents. All is decided beforehand, so a dry run can print it and an agent can undo it."""
+"""Faults expressed as steps for remote agents.
+
+All steps are planned in advance, so that a dry run can print them and an agent can undo them by itself.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,11 @@ from outlast.systems.base import Cluster
 
 @dataclass(slots=True)
 class MachineAction:
-    """What one machine does, and how it undoes that. before: what the proof compares with."""
+    """The steps that one machine runs, and those that undo them.
+
+    Attributes:
+        before: The state before the fault, which ``effective`` compares with.
+    """
 
     machine: str
     steps: list[Step] = field(default_factory=list)
@@ -32,7 +39,7 @@ class MachineAction:
     key: str = field(default_factory=lambda: f"outlast-{secrets.token_hex(4)}")
 
     def filter(self, batch: Sequence[NetlinkMessage], what: str) -> None:
-        """Add the nftables table that is named like the key. what: the packets that it drops, in words."""
+        """Add steps that create and delete an nftables table named ``key``. ``what`` describes the dropped packets."""
         self.steps.append({"nft": encode_batch(batch).hex(), "says": f"add table {self.key}: drop {what}"})
         self.undo.append(
             {
@@ -42,7 +49,7 @@ class MachineAction:
         )
 
     def lines(self) -> list[str]:
-        """Return it for a person to read."""
+        """Return a readable line for each step and each undo step."""
         return [
             *(f"{self.machine}: {in_words(step)}" for step in self.steps),
             *(f"{self.machine}, to undo: {in_words(step)}" for step in self.undo),
@@ -55,7 +62,7 @@ def actions_of(injection: Injection) -> list[MachineAction]:
 
 
 class SteppedFault(Fault):
-    """A fault of the registry, made by agents on an attached cluster."""
+    """The implementation of a registered fault that agents carry out on an attached cluster."""
 
     def __init__(self, name: str, cluster: AttachedServers) -> None:
         self.name = name
@@ -63,12 +70,12 @@ class SteppedFault(Fault):
 
     @abstractmethod
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Return what is to be done for one target. Changes nothing. Raises HostError, ConfigError."""
+        """Plan the steps for one target, without changing anything. Raises HostError or ConfigError."""
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Decide on every step."""
+        """Plan the steps for all targets."""
         wanted = Injection(self.name, targets, params)
         actions = [await self.action(target, wanted) for target in targets]
         means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
@@ -85,13 +92,16 @@ class SteppedFault(Fault):
             self.machines.in_force.add(action.key)
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Have every agent undo its part. Raises HostError also when one was lost meanwhile: the fault ended early."""
+        """Make every agent undo its steps.
+
+        Raises HostError also if an agent was lost in the meantime, because the fault then ended early.
+        """
         for failure in await asyncio.gather(*map(self._undo, actions_of(injection)), return_exceptions=True):
             if failure is not None:
                 raise failure
 
     def command(self, argv: Sequence[str], node: str) -> Step:
-        """Return the step that runs a command of the cluster's file for a node."""
+        """Return the step that runs a command from the cluster file, with ``{node}`` and ``{host}`` filled in."""
         host = self.attached.node(node).host
         words = [word.replace("{node}", node).replace("{host}", host) for word in argv]
         return {"run": words, "timeout_s": self.attached.command_timeout_s}
@@ -107,7 +117,7 @@ class SteppedFault(Fault):
 
 
 def in_words(step: Step) -> str:
-    """Return a step as a dry run and a report show it."""
+    """Describe a step for a dry run or a report."""
     if "signal" in step:
         return f"{step['signal']} to {_processes(step['to'])}"
     if "nft" in step:
