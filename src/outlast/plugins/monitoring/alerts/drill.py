@@ -200,12 +200,9 @@ async def run_alert_drill(
 ) -> AlertReport:
     """Inject each alert's cause into a running, monitored cluster, and write alerts.json to the run directory.
 
-    Args:
-        throwaway: Whether the lab is removed afterwards. If so, the drill may leave it with two primaries.
-        quiet_s: The duration of the quiet period.
-        rules: The user's rules. They run alongside the built-in ones, and alone decide the verdict.
-
-    Raises UnavailableError if the lab has no monitoring, and ClusterError if the cluster does not recover.
+    A ``throwaway`` lab is removed afterwards, so it may be left with two primaries. ``quiet_s`` is the time
+    without faults. The user's ``rules`` run alongside the built-in ones, and alone decide the verdict. Raises
+    UnavailableError if the lab has no monitoring, and ClusterError if the cluster does not recover.
     """
     check_watched(cluster)
     service = watcher(cluster.spec, "exporter")
