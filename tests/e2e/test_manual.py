@@ -73,7 +73,7 @@ def test_the_first_tutorial_works(tmp_path: Path) -> None:
 @pytest.mark.lab
 @pytest.mark.slow
 @pytest.mark.usefixtures("_labs_removed")
-@needs("haproxy", "pgbouncer", "pgbackrest")
+@needs("haproxy", "pgbouncer", "pgbackrest", "pg_autoctl", "pgpool", "prometheus")
 @pytest.mark.parametrize("name", SELF_CONTAINED)
 def test_a_guide_works(name: str, tmp_path: Path) -> None:
     ManualReader(tmp_path).follow(examples(SELF_CONTAINED[name]))
