@@ -58,7 +58,7 @@ _MOVED: Final = [
     "load_balancers",
     "load_env_file",
 ]
-"""Names that earlier releases offered here. ``moved.txt`` says where they are."""
+"""Names that earlier releases exported from this package. ``moved.txt`` lists their new locations."""
 _MODULE_OF: Final = {name: module for module, names in _OFFERED.items() for name in names}
 __all__ = sorted((*_MODULE_OF, *_MOVED))  # noqa: PLE0605 - __init__.pyi spells it out
 

@@ -17,7 +17,7 @@ KEY: Final = "data"
 
 
 def anchored(document: Document, directory: Path) -> Document:
-    """Return a cluster file or a drill in which the paths of ``data`` start at the file's directory."""
+    """Return the cluster file or drill with relative ``data`` paths resolved against ``directory``."""
 
     def paths(value: JsonValue) -> JsonValue:
         if isinstance(value, list):
@@ -35,7 +35,11 @@ def anchored(document: Document, directory: Path) -> Document:
 
 
 def require_loaded(settings: Mapping[str, JsonValue], running: HasSections | None) -> None:
-    """Raise ConfigError if settings ask for other data than a running cluster has. None is not a lab."""
+    """Raise ConfigError if the settings request data that the running cluster has not loaded.
+
+    Args:
+        running: The spec of the running lab, or None if the cluster is not a lab.
+    """
     if not (wanted := settings.get(KEY)):
         return
     try:

@@ -15,14 +15,15 @@ _TEST_EQUIPMENT: Final = (
     *("name", "ports", "ports_if_free", "disks", "wal_disks", "clocks", "runtime", "network"),
     *("dataset", "dataset_rows", "sample_rows", "data", "extensions", "differences", "accept_differences"),
 )
-"""The keys that equip a lab for a test and leave the cluster's configuration alone."""
+"""Keys that only prepare a lab for a test. Changing one does not count as a difference from the imported files."""
 
 
 def with_replacements(imported: ClusterSpec, changed: ClusterSpec, source: str) -> ClusterSpec:
-    """Return the changed cluster, with a difference for each imported setting that it no longer has.
+    """Return the changed cluster, with a difference recorded for each imported setting that was replaced.
 
     Args:
-        imported: The cluster as the user stated it. One without differences was not imported, and gets none.
+        imported: The cluster as the user specified it. If it has no differences, it was not imported, and
+            ``changed`` is returned as it is.
         changed: The cluster that will run.
         source: What changed it, such as "the drill".
     """
@@ -42,7 +43,7 @@ def with_replacements(imported: ClusterSpec, changed: ClusterSpec, source: str) 
 
 
 def require_own_manager(spec: ClusterSpec) -> None:
-    """Raise ConfigError if the lab runs another cluster manager than production, and the user did not choose it."""
+    """Raise ConfigError if production uses a cluster manager that a lab cannot run (``production_manager``)."""
     if manager := spec.production_manager:
         raise ConfigError(
             f"{manager} manages this cluster, but a lab can only run {spec.traits.title or spec.system} in its place, "

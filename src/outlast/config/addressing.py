@@ -1,4 +1,4 @@
-"""Which member gets which address and published port: the same for the same document, always."""
+"""Assigns addresses and published ports to members. The same document always gets the same assignment."""
 
 from __future__ import annotations
 
@@ -17,26 +17,26 @@ _PORT_NAME = re.compile(r"(?P<member>[^/]+)(?:/[a-z][a-z0-9-]*)?")
 
 
 class Member(Protocol):
-    """What has a place in a cluster: a node, a member of its DCS, a service."""
+    """A host in a cluster: a node, a DCS member or a service."""
 
     @property
     def name(self) -> str:
-        """Its own among them all."""
+        """The member's name, which is unique in the cluster."""
         ...
 
     @property
     def address(self) -> str:
-        """Where it is; "" while it has no place."""
+        """The member's IPv4 address, or "" if none has been assigned yet."""
         ...
 
     @property
     def port(self) -> int | None:
-        """The port of 127.0.0.1 that it asks to be published on; None for a free one."""
+        """The port on 127.0.0.1 on which to publish the member, or None to use a free port."""
         ...
 
 
 def check_addresses(subnet: str, located: Sequence[tuple[Path, Member]]) -> None:
-    """Refuse an address outside the subnet, one that is not a host's, and one given twice."""
+    """Reject an address that is outside the subnet, reserved, or used by two members."""
     seen: dict[str, str] = {}
     for path, member in located:
         if not member.address:
@@ -48,7 +48,11 @@ def check_addresses(subnet: str, located: Sequence[tuple[Path, Member]]) -> None
 
 
 def check_address(subnet: str, address: str, path: Path) -> None:
-    """Refuse an address outside the subnet and one that is not a host's. path: where it was written."""
+    """Reject an address that is outside the subnet, or is its network, gateway or broadcast address.
+
+    Args:
+        path: The address's location in the document, for the error.
+    """
     network = IPv4Network(subnet)
     host = IPv4Address(address)
     if host not in network:
@@ -58,7 +62,12 @@ def check_address(subnet: str, address: str, path: Path) -> None:
 
 
 def virtual_address(subnet: str, given: object, members: Sequence[Member], path: Path) -> str:
-    """Return the address that moves between members: the one given at path, else the subnet's second. Checks it."""
+    """Validate and return the virtual IP address, which moves between members.
+
+    Args:
+        given: The configured address. If it is empty, the subnet's second host address is used.
+        path: The setting's location in the document, for errors.
+    """
     try:
         address = str(IPv4Address(str(given)) if given else IPv4Network(subnet)[2])
     except ValueError:
@@ -70,7 +79,7 @@ def virtual_address(subnet: str, given: object, members: Sequence[Member], path:
 
 
 def place_members(subnet: str, members: Sequence[Member], reserved: str | None) -> dict[str, str]:
-    """Return the address of each member by name: the one it was given, else the next spare one in order."""
+    """Return each member's address by name. A member without a configured address gets the next spare one."""
     spare = spare_addresses(subnet, members, reserved)
     placed: dict[str, str] = {}
     for member in members:
@@ -84,9 +93,12 @@ def place_members(subnet: str, members: Sequence[Member], reserved: str | None) 
 
 
 def spare_addresses(subnet: str, members: Sequence[Member], reserved: str | None) -> Iterator[str]:
-    """Yield addresses that no member has: upwards from the 11th, then those below it.
+    """Yield unused addresses: first from the 11th host address upwards, then the lower ones.
 
-    The first address is left to the lab's bridge. reserved: one more that nobody gets.
+    The first host address is skipped because the lab's bridge uses it.
+
+    Args:
+        reserved: An additional address to skip, such as the virtual IP address.
     """
     network = IPv4Network(subnet)
     taken = {reserved, *(member.address for member in members)}
@@ -98,7 +110,7 @@ def spare_addresses(subnet: str, members: Sequence[Member], reserved: str | None
 
 
 def collect_ports(asked: Mapping[str, int], located: Sequence[tuple[Path, Member]]) -> dict[str, int]:
-    """Return every pinned port: the ports mapping joined with what members say of themselves."""
+    """Return all fixed ports by name, merging the ``ports`` setting with each member's own ``port``."""
     names = tuple(member.name for _, member in located)
     ports: dict[str, int] = {}
     taken: dict[int, str] = {}

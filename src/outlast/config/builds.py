@@ -1,4 +1,4 @@
-"""The settings ``bin`` and ``image`` of a cluster: where its programs come from."""
+"""The cluster settings ``bin`` and ``image``, which select the builds of the programs that a cluster runs."""
 
 from __future__ import annotations
 

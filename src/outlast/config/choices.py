@@ -60,7 +60,7 @@ def _systems() -> Iterator[str]:
 
 
 def is_adopted(system: str) -> bool:
-    """Return whether a system stands for existing clusters, which Outlast does not bring up."""
+    """Return whether the system only attaches to existing clusters, which Outlast does not start."""
     return system not in Registry("systems") and system in Registry("adopters")
 
 

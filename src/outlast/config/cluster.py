@@ -60,7 +60,7 @@ NODES_MAX = 32
 DCS_MAX = 7
 DATASET_ROWS_MAX = 100_000_000
 
-_NODES_DEFAULT: Any = 3  # what a person would write; the field's validator makes members of it
+_NODES_DEFAULT: Any = 3  # as in a file; the field's validator turns the count into nodes
 _DCS_DEFAULT: Any = None
 _GROUPS = ("nodes", "dcs", "services")
 
@@ -92,11 +92,11 @@ class ServiceSpec:
 
 
 Members = int | list[str | NodeSpec]
-"""Nodes as a person writes them: their number, or names and entries."""
+"""The forms in which a file may specify nodes: a count, or a list of names and mappings."""
 
 
 def _members(value: object, prefix: str, most: int) -> tuple[object, ...]:
-    """Return node entries from a number of nodes or a list of names and entries; names are filled in."""
+    """Convert a node count, or a list of names and mappings, to node entries. Missing names are generated."""
     value = as_number(value)
     if isinstance(value, int) and not isinstance(value, bool):
         if not 0 <= value <= most:
@@ -355,7 +355,7 @@ class ClusterSpec(Sectioned):
             if check := SECTIONS[key].check:
                 check(self)
         if is_adopted(self.system) or self.traits.runs_user_files:
-            return  # where its nodes are is not for us to say
+            return  # Outlast does not assign the addresses or ports of such a cluster
         check_addresses(self.subnet, located)
         ports = collect_ports(self.ports, located)
         addresses = place_members(self.subnet, self.members(), self.virtual_address())
@@ -369,7 +369,7 @@ class ClusterSpec(Sectioned):
 
     @property
     def traits(self) -> SystemTraits:
-        """The traits of its system."""
+        """The traits of the cluster's system."""
         return traits_of(self.system)
 
     def _located(self) -> list[tuple[Path, NodeSpec | ServiceSpec]]:
@@ -385,26 +385,33 @@ class ClusterSpec(Sectioned):
         return next(node for node in self.nodes if node.role == "primary")
 
     def spare_addresses(self) -> Iterator[str]:
-        """Yield the subnet's addresses that no member has, in order: for clients, proxies and added nodes."""
+        """Yield the subnet's unused addresses in a fixed order. They are for clients, proxies and added nodes."""
         return spare_addresses(self.subnet, self.members(), self.virtual_address())
 
     def virtual_address(self) -> str | None:
-        """Return the address that moves between members, if its system has one."""
+        """Return the virtual IP address, which moves between members, or None if the cluster has none."""
         return self.traits.virtual_address(self) if self.traits.virtual_address else None
 
 
 def preferred_nodes(spec: ClusterSpec) -> tuple[NodeSpec, ...]:
-    """Return the nodes of ``prefer_zone``; none without that setting."""
+    """Return the nodes in the zone ``prefer_zone``, or an empty tuple if that is not set."""
     return tuple(node for node in spec.nodes if node.name in spec.zones.get(spec.prefer_zone or "", ()))
 
 
 def with_node(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
-    """Return a cluster with a node more, given an address when it has none. Raises pydantic.ValidationError."""
+    """Return the cluster with a node added. A node without an address is assigned one.
+
+    Raises pydantic.ValidationError.
+    """
     return dataclasses.replace(spec, nodes=(*spec.nodes, node))
 
 
 def without_node(spec: ClusterSpec, name: str, primary: str) -> ClusterSpec:
-    """Return a cluster without a node and its ports; primary starts as the primary where that was the node."""
+    """Return the cluster without the named node and its ports. A zone that becomes empty is removed with its links.
+
+    Args:
+        primary: The node that becomes the initial primary if the removed node had that role.
+    """
     left = tuple(node for node in spec.nodes if node.name != name)
     if all(node.role != "primary" for node in left):
         left = tuple(

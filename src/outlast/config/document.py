@@ -1,7 +1,7 @@
-"""A document: what a person wrote, as plain values, with the place of each.
+"""Parses a configuration file into a ``Document``: plain values, with the location of each.
 
-Reads YAML 1.2, JSON and TOML under limits, so that no file, however odd, costs much or raises anything
-but ConfigError.
+YAML 1.2, JSON and TOML are supported. Size and nesting are limited, so that no input is expensive to parse or
+raises anything but ConfigError.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from outlast.errors import ConfigError
 from outlast.text_encoding import SAVE_AS_UTF8
 
 BYTES_MAX = 256 * 1024
-"""Size of a document. Real ones have a few KB; the YAML parser needs seconds for more than this."""
+"""The maximum size of a document. Real ones have a few KB, and the YAML parser takes seconds above this size."""
 
 Parser = Callable[[str], tuple[object, Lines]]
 _BY_SUFFIX = {".yaml": "yaml", ".yml": "yaml", ".json": "json", ".toml": "toml"}
@@ -39,13 +39,18 @@ _SLIPS = (
     (r'["\d\]}el],\s*+[}\]]', "remove the comma before the closing bracket"),
     (r"^ *+\t[\w-]", "indent with spaces, not tabs"),
 )
-"""What copying from a web page or another format leaves on the line of a syntax error, and the fix."""
+"""Common mistakes from pasting web pages or mixing formats, as (pattern, hint) pairs for syntax errors."""
 _TOML_START = re.compile(r"\s*(\[\[?[^\[\],{}]+\]\]?|[A-Za-z0-9_.\"'-]+\s*=.*)\s*(#.*)?")
 
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where a value was written. file: a path, ``preset NAME`` or ``--set …``. line: 1-based, or None."""
+    """The location at which a value was written.
+
+    Attributes:
+        file: A path, ``preset NAME`` or ``--set …``.
+        line: The 1-based line number, or None.
+    """
 
     file: str
     line: int | None = None
@@ -53,21 +58,25 @@ class Place:
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """A mapping that a person wrote. places: where each path was; one that is missing is at its parent's."""
+    """A parsed mapping of settings, with their locations.
+
+    Attributes:
+        places: The location of each path. A path that is not listed has its parent's location.
+    """
 
     data: Mapping[str, JsonValue]
     places: Mapping[Path, Place]
 
     def place(self, path: Path) -> Place:
-        """Return where the value at a path, or else its nearest parent, was written."""
+        """Return the location of the value at a path, falling back to that of its nearest parent."""
         while path and path not in self.places:
             path = path[:-1]
         return self.places[path]
 
     def error(self, message: str, path: Path = (), *, hint: str | None = None) -> ConfigError:
-        """Return the error that says what is wrong at a path: names the file, the dotted key and the line.
+        """Return a ConfigError for the value at a path, with the file, the dotted key and the line.
 
-        If the value there is an unfilled template, the error says that instead.
+        If the value contains an unrendered template placeholder, the error reports that instead.
         """
         place = self.place(path)
         if placeholder := placeholder_in(self._value(path)):
@@ -92,26 +101,30 @@ class Document:
         return here
 
     def with_value(self, path: Path, value: JsonValue, place: Place) -> Document:
-        """Return this document with another value at a path. Missing mappings on the way are made.
+        """Return a copy of this document with the value set at a path. Missing parent mappings are created.
 
-        Raises ConfigError when the path leads through something that is neither mapping nor list.
+        Raises ConfigError if the path passes through a value that is not a mapping or a list, or has an invalid
+        list index.
         """
         data = _put(self, dict(self.data), path, 0, value, place)
         assert isinstance(data, dict)
         places = {known: at for known, at in self.places.items() if known[: len(path)] != path}
         for depth in range(1, len(path)):
-            places.setdefault(path[:depth], place)  # a mapping made on the way was written by the same hand
+            places.setdefault(path[:depth], place)  # a newly created parent gets the value's location
         return replace(self, data=data, places={**places, path: place})
 
 
 def dotted(path: Path) -> str:
-    """Return a path the way a person writes it after --set: ``nodes.0.name``."""
+    """Format a path as the dotted key that --set accepts, such as ``nodes.0.name``."""
     return ".".join(f'"{part}"' if isinstance(part, str) and "." in part else str(part) for part in path)
 
 
 def did_you_mean(word: str, known: Collection[str]) -> str | None:
-    """Return a hint that names the closest known word, or all of them when none is close; None for none."""
-    from difflib import get_close_matches  # here: only a mistake needs it
+    """Return a hint that suggests the closest known word, or lists all of them if none is close.
+
+    The result is None if ``known`` is empty.
+    """
+    from difflib import get_close_matches  # imported lazily: only error paths need it
 
     if close := get_close_matches(word, known, n=1, cutoff=0.6):
         return f"did you mean {close[0]!r}?"
@@ -119,23 +132,28 @@ def did_you_mean(word: str, known: Collection[str]) -> str | None:
 
 
 def read_document(path: FilePath) -> Document:
-    """Return the document in a file; the suffix, or else its first lines, tell the format.
+    """Read and parse a file. The format is detected from the suffix, or else from the first significant line.
 
-    Raises ConfigError when there is no such file, or it cannot be read, or holds no mapping.
+    Raises ConfigError if the file is missing or unreadable, or does not contain a mapping.
     """
     return parse_document(read_text(path), file=str(path), suffix=path.suffix)
 
 
 def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | None = None) -> Document:
-    """Return the document that a text holds. file: its name for errors. parser: who reads it, instead of whom suffix or
-    the text itself asks for. Raises ConfigError."""
+    """Parse text into a document. Raises ConfigError.
+
+    Args:
+        file: The file's name, for errors.
+        parser: The parser to use. By default, it is chosen by ``suffix``, or else by the text itself.
+    """
     lines: Lines = {}
     try:
         value, lines = (parser or _parser(text, suffix.lower()))(text)
     except ReadError as error:
         raise _syntax_error(error, text, file) from error
     try:
-        # In another program's file, a comment inside a block of text belongs to an embedded script or configuration.
+        # Another program's file may have undecodable bytes in a string value, because a block of text can hold
+        # an embedded script or configuration with its own comments.
         plain = _Plain(lines, allow_undecoded=parser is not None).value(value, ())
     except ReadError as error:
         raise ConfigError(error.message, file=file, line=error.line) from error
@@ -149,7 +167,11 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
 
 
 def _syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
-    """Return the error for text that does not parse. A parser stops at a placeholder, or on the line after it."""
+    """Return the error for text that does not parse.
+
+    If a template placeholder is the cause, the parser stops on its line or on the next one, so both are
+    searched.
+    """
     for line in (error.line, error.line - 1) if error.line else ():
         if placeholder := placeholder_on_line(text, line, quoted=False):
             return unfilled(placeholder, file=file, line=line)
@@ -197,7 +219,7 @@ def read_text(path: FilePath) -> str:
 
 
 def kind_of(value: object) -> str:
-    """Return what a value is, in a person's words."""
+    """Describe a value for an error message, such as "the number 5" or "a list"."""
     match value:
         case None:
             return "nothing"
@@ -218,14 +240,15 @@ def kind_of(value: object) -> str:
 
 def _parser(text: str, suffix: str) -> Parser:
     name = _BY_SUFFIX[suffix] if suffix in _BY_SUFFIX else _format_of(text)
-    # Here, because most commands read JSON that we wrote ourselves, and a YAML parser takes its time to import.
+    # The parser is imported lazily. Most commands only read JSON that Outlast wrote, and the YAML parser is
+    # slow to import.
     module = import_module(f"outlast.config.formats.{name}")
     parser: Parser = getattr(module, f"parse_{name}")
     return parser
 
 
 def _format_of(text: str) -> str:
-    """Return the format of a text by its first line that means something."""
+    """Guess the format of a text from its first line that is not blank or a comment."""
     meant = (line for line in text.splitlines() if line.strip() and not line.lstrip().startswith("#"))
     first = next(meant, "")
     if first.lstrip().startswith("{"):
@@ -234,7 +257,7 @@ def _format_of(text: str) -> str:
 
 
 class _Plain:
-    """Copies a parsed value into JSON values, unfolding aliases, and refuses what JSON cannot say."""
+    """Copies a parsed value into JSON values. It expands aliases and rejects values that JSON cannot represent."""
 
     def __init__(self, lines: Lines, *, allow_undecoded: bool = False) -> None:
         self._lines = lines

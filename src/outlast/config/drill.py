@@ -1,4 +1,4 @@
-"""What a drill is: the frozen description of one experiment, from its load to its verdict's limits."""
+"""``DrillSpec``: the frozen description of one experiment, with its workloads, timeline and limits."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ from outlast.units import parse_duration_s
 
 WATCHDOG_LEADER = "watchdog-leader"
 WATCHDOG_STANDBY = "watchdog-standby"
-"""Targets that mean a balancer in the state of the same name."""
+"""These two targets select a balancer whose watchdog state has the same name."""
 
 SYMBOLIC_TARGETS = (
     "primary",
@@ -66,7 +66,7 @@ SYMBOLIC_TARGETS = (
     WATCHDOG_STANDBY,
     "client",
 )
-"""Targets that mean a node by what it is when its moment comes. Others name a node, a zone or a link."""
+"""Targets that select hosts by their role at the time of the step. Other targets name a node, a zone or a link."""
 
 Action = Literal["switchover", "failover", "restart", "backup", "mistake", "command"]
 Level = Literal["read-committed", "repeatable-read", "serializable"]
@@ -80,7 +80,12 @@ OCCURRENCES_MAX = 10_000
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class ClientsSpec:
-    """Who drives a workload. follow: clients that follow the primary. pinned: one more on each node."""
+    """The clients that run a workload.
+
+    Attributes:
+        follow: The number of clients that connect to the current primary.
+        pinned: Whether to add one client per node, which stays connected to that node.
+    """
 
     follow: Annotated[int, PlainValidator(whole(0, CLIENTS_MAX))] = Field(
         default=8, description="number of clients that connect to the current primary"
@@ -92,7 +97,7 @@ class ClientsSpec:
     states_pinned: Annotated[SkipJsonSchema[bool], Field(exclude=True)] = dataclasses.field(
         default=False, init=False, compare=False, repr=False
     )
-    """Whether ``pinned`` was given. If not, a cluster may pin sessions of its own accord."""
+    """Whether ``pinned`` was set explicitly. If it was not, the cluster may decide to pin sessions."""
 
     @model_validator(mode="wrap")
     @classmethod
@@ -114,9 +119,11 @@ def _clients(value: object) -> object:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class WorkloadSpec:
-    """One workload. rate_per_s: ops started per second, all clients together; None for a closed loop.
+    """The settings of one workload.
 
-    params: what only this workload knows; it checks them itself.
+    Attributes:
+        rate_per_s: The operations started per second by all clients together, or None for a closed loop.
+        params: Parameters that are specific to this workload, which validates them itself.
     """
 
     name: Identifier
@@ -141,7 +148,10 @@ class WorkloadSpec:
 
 
 def _workloads(value: object) -> object:
-    """Read ``append`` or ``{append: {clients: 8, rate: 500/s, …}}`` as named entries; the rest are params."""
+    """Convert ``append`` or ``{append: {clients: 8, rate: 500/s, …}}`` to ``WorkloadSpec`` inputs by name.
+
+    Keys other than ``clients``, ``rate`` and ``timeouts`` become ``params``.
+    """
     if isinstance(value, str):
         value = {value: {}}
     if not isinstance(value, dict):
@@ -215,7 +225,7 @@ class TimelineEntry:
             raise problem(f"must be at least {EVERY_S_MIN} s", "every")
 
     def times_s(self, duration_s: float) -> tuple[float, ...]:
-        """Return the seconds at which this happens in a drill of duration_s, in order."""
+        """Return the start time of each occurrence, in order, for a drill that lasts ``duration_s``."""
         if self.every_s is None:
             return (self.at_s,)
         count = math.ceil((duration_s - self.at_s) / self.every_s)
@@ -224,9 +234,11 @@ class TimelineEntry:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class ClusterNeeds:
-    """What a drill asks of its cluster. preset: where to start from, or None for whatever the person asked.
+    """The cluster that a drill requires.
 
-    settings: keys of a ClusterSpec that the drill needs; --set outranks them.
+    Attributes:
+        preset: The preset to start from, or None to use the cluster that the user chose.
+        settings: The ClusterSpec settings that the drill requires. --set overrides them.
     """
 
     preset: Name | None = None

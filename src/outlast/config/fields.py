@@ -1,7 +1,8 @@
-"""The kinds of value that settings have, each with a validator that speaks to a person.
+"""The types of setting values, each with a validator whose error messages are written for the user.
 
-A validator takes what was written and returns the value, or raises ValueError that says what is accepted.
-Another spelling of the same value is accepted (``"5"``, ``yes``); a value of another kind is not (``1`` for a switch).
+A validator takes the raw input and returns the value, or raises a ValueError that states what is accepted.
+Other spellings of a value are accepted (``"5"``, ``yes``), but values of another type are not (``1`` for a
+switch).
 """
 
 from __future__ import annotations
@@ -21,8 +22,11 @@ from outlast.errors import ConfigError
 from outlast.units import as_number, as_switch, parse_duration_s, parse_rate_per_s
 
 STRICT = ConfigDict(extra="forbid", validate_default=True, populate_by_name=True, defer_build=True)
-"""How every model here validates: no unknown key; defaults are held to the same rules as what is written. Its schema
-is made when something is first validated: most commands read nothing that a person wrote."""
+"""The pydantic configuration of all configuration models.
+
+Unknown keys are rejected, and defaults are validated like user input. A model's schema is built on first use,
+because most commands never read a user's file.
+"""
 
 DURATION_S_MAX = 366 * 86400.0
 RATE_PER_S_MAX = 1e6
@@ -34,9 +38,10 @@ _PARAMETER = re.compile(r"[A-Za-z_][A-Za-z0-9_.]{0,127}")
 
 
 def problem(message: str, *path: str | int, hint: str | None = None) -> PydanticCustomError:
-    """Return the error of a validator that knows better than pydantic where the fault lies.
+    """Return a validation error with a hint, and with a more precise location than pydantic would report.
 
-    path: keys from the value that is being validated down to the fault.
+    Args:
+        path: The keys that lead from the value being validated to the invalid part.
     """
     return PydanticCustomError("config", "{message}", {"message": message, "path": list(path), "hint": hint})
 
@@ -168,7 +173,7 @@ def _parameter(value: object) -> str | int | float | bool:
 
 
 def whole(least: int, most: int) -> Callable[[object], int]:
-    """Return a validator of whole numbers from least to most."""
+    """Return a validator that accepts integers from ``least`` to ``most``, inclusive."""
 
     def check(value: object) -> int:
         value = as_number(value)
@@ -180,7 +185,7 @@ def whole(least: int, most: int) -> Callable[[object], int]:
 
 
 def _postgres_version(value: object) -> str:
-    if isinstance(value, float):  # 17.10 has become 17.1 by now
+    if isinstance(value, float):  # the parser has already turned 17.10 into 17.1
         raise ValueError('must be in quotes when it has a minor version, such as "17.10"')
     if not re.fullmatch(r"[1-9][0-9]?(\.[0-9]{1,2}){0,2}", str(value)):
         raise ValueError(f'must be a PostgreSQL version such as 17 or "17.4", got {kind_of(value)}')
@@ -200,7 +205,7 @@ DurationS = Annotated[float, PlainValidator(_duration_s)]
 RatePerS = Annotated[float, PlainValidator(_rate_per_s)]
 HostAddress = Annotated[str, PlainValidator(_address)]
 Address = Annotated[str, PlainValidator(_assigned_address)]
-"""An IPv4 address, or nothing: then one is assigned."""
+"""An IPv4 address, or "" to have one assigned."""
 Subnet = Annotated[str, PlainValidator(_subnet)]
 Size = Annotated[int, PlainValidator(whole(1, 10_000))]
 NodeId = Annotated[int, PlainValidator(whole(1, 127))]
@@ -220,4 +225,4 @@ def _off_and_on(value: object) -> object:
 
 
 OffAndOn = BeforeValidator(_off_and_on)
-"""For settings whose choices include off and on: true, false, yes and no mean them, and case does not matter."""
+"""A validator for choices that include off and on. It maps true, false, yes and no to those, and ignores case."""

@@ -14,10 +14,10 @@ __all__ = ["LIMITS", "Limit", "LimitDefinition", "LimitKind", "parse_limit"]
 
 
 def parse_limit(name: str, value: object) -> Limit:
-    """Return a limit as a drill states it. Raises ValueError with a message for the user.
+    """Parse and validate a limit from a drill. Raises ValueError with a message for the user.
 
-    An unknown key is accepted here, so that a stored run opens after its check was uninstalled. ``validate_checks``
-    refuses it before a drill runs.
+    An unknown key is accepted here, so that a stored run still opens after its check was uninstalled.
+    ``validate_checks`` rejects the key before a drill runs.
     """
     definition = LIMITS.get(name)
     kind = definition.kind if definition is not None else None

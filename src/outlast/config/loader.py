@@ -1,4 +1,4 @@
-"""The way in: a preset, a file and --set, made into a ClusterSpec or a DrillSpec."""
+"""The entry point of the package: loads a preset or a file, with --set overrides, as a ClusterSpec or a DrillSpec."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ from outlast.registry import Registry
 PRESETS: Registry[FilePath] = Registry("presets", FilePath)
 DRILLS: Registry[FilePath] = Registry("drills", FilePath)
 FORMATS: Registry[Callable[[Document], Sequence[ClusterSpec]]] = Registry("cluster_formats")
-"""Readers of other kinds of file that describe clusters, by the top-level key that marks such a file."""
+"""Readers of other file formats that describe clusters, by the top-level key that identifies the format."""
 _PRESET = "preset "
-"""How the place of what a preset says begins."""
+"""The prefix of ``Place.file`` for values that come from a preset."""
 
 NEEDS_PLACE = "the drill's cluster"
-"""The place of the settings that a drill asks of its cluster."""
+"""The ``Place.file`` of the cluster settings that a drill requires."""
 
 _SUFFIXES = (".yaml", ".yml", ".json", ".toml")
 
@@ -51,10 +51,13 @@ _LAYOUT: Final = ("ports", "zones", "links", "prefer_zone")
 def load_cluster(
     source: str | FilePath, overrides: Sequence[str] = (), *, needs: ClusterNeeds | None = None
 ) -> ClusterSpec:
-    """Return the cluster that a preset or a file describes.
+    """Return the cluster that a preset or a file describes. Raises ConfigError.
 
-    source: a preset's name or a path. overrides: ``key=value`` texts, the last one winning. needs: what a
-    drill asks of its cluster; it outranks the source, and overrides outrank it. Raises ConfigError.
+    Args:
+        source: A preset's name or a path.
+        overrides: ``key=value`` strings. If a key is repeated, the last one wins.
+        needs: The settings that a drill requires. They take precedence over ``source``, but not over
+            ``overrides``.
     """
     specs = load_clusters(source, overrides, needs=needs)
     if len(specs) > 1:
@@ -85,7 +88,7 @@ def load_clusters(
 
 def _is_managers_file(source: str | FilePath) -> bool:
     """Return whether a file is a cluster manager's own configuration."""
-    from outlast.config.importers.base import Source  # here, like the next: most commands import nothing
+    from outlast.config.importers.base import Source  # imported lazily: most commands need no importer
     from outlast.config.importers.registry import importer_of
 
     try:
@@ -115,7 +118,10 @@ def _format_of(document: Document) -> str | None:
 
 
 def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[ClusterSpec, ...] | DrillSpec:
-    """Return whatever a name or a file describes; a drill's keys make a drill. Raises ConfigError."""
+    """Load a preset, drill or file as clusters or as a drill. Raises ConfigError.
+
+    A file is a drill if it has a top-level key that belongs to drills.
+    """
     is_drill = str(source) in DRILLS or (
         str(source) not in PRESETS
         and not _is_bare_system(source)
@@ -146,18 +152,21 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
 
 
 def _has_already(spec: ClusterSpec, key: str, value: JsonValue) -> bool:
-    """Return whether a cluster of the user's own files meets a need of a drill. Each of its hosts has a disk."""
+    """Return whether a cluster that runs the user's own files already meets a drill's requirement.
+
+    Every host of such a cluster has a disk.
+    """
     counts = {"nodes": len(spec.nodes), "dcs": len(spec.dcs)}
     return spec.traits.runs_user_files and (key == "disks" or (key, value) in counts.items())
 
 
 def load_drill(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
-    """Return the drill of a name, in whichever suite it is, or the one in a file. Raises ConfigError."""
+    """Load a drill by its name, from any suite, or from a file. Raises ConfigError."""
     return validate(DrillSpec, _named(drill_document(source, overrides), source))
 
 
 def load_drill_to_run(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
-    """Return what ``load_drill`` does, and refuse keys that a run would ignore. Raises ConfigError."""
+    """Load a drill as ``load_drill`` does, but raise ConfigError for keys that a run would ignore."""
     document = drill_document(source, overrides)
     drill = validate(DrillSpec, _named(document, source))
     check_timeline(drill, document)
@@ -165,7 +174,7 @@ def load_drill_to_run(source: str | FilePath, overrides: Sequence[str] = ()) -> 
 
 
 def drill_document(source: str | FilePath, overrides: Sequence[str] = ()) -> Document:
-    """Return the keys of a drill, with the place where each was written. Raises ConfigError."""
+    """Return a drill's document, with the overrides applied but not yet validated. Raises ConfigError."""
     return _overridden_drill(_find(source, "drill", DRILLS), overrides)
 
 
@@ -179,10 +188,12 @@ def _overridden_drill(written: Document, overrides: Sequence[str]) -> Document:
 def stored_drill(
     document: Mapping[str, JsonValue], file: str, overrides: Sequence[str] = (), *, offline: bool = False
 ) -> DrillSpec:
-    """Return the drill of a stored document, as to_document wrote it, with overrides set.
+    """Load a drill from a document that ``to_document`` wrote, and apply the overrides.
 
-    offline: it will not be run, so it may name routes and sections that are not installed.
-    Raises ConfigError naming file, or the override.
+    Raises a ConfigError that names the file or the override.
+
+    Args:
+        offline: The drill will not be run, so it may refer to routes and sections that are not installed.
     """
     read = parse_document(json.dumps(document), file=file, suffix=".json")
     return validate(DrillSpec, _overridden_drill(read, overrides), context=OFFLINE if offline else None)
@@ -207,12 +218,12 @@ def drill_suites() -> dict[str, tuple[str, ...]]:
 
 
 def _is_bare_system(source: str | FilePath) -> bool:
-    """Return whether a name that is not a preset's is a system's, and not a file's."""
+    """Return whether a name that is not a preset refers to a system. A file with that name takes precedence."""
     return isinstance(source, str) and not _is_file(FilePath(source)) and source in Registry("systems")
 
 
 def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) -> Document:
-    """Return the shipped document of that name, else the document in the file at that path."""
+    """Return the shipped document with that name, or else the document in the file at that path."""
     if isinstance(source, str) and source in shipped:
         return parse_document(read_text(shipped[source]), file=f"{kind} {source}", suffix=".yaml")
     path = FilePath(source)
@@ -231,12 +242,12 @@ def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) ->
 def _is_file(path: FilePath) -> bool:
     try:
         return path.is_file()
-    except OSError:  # a name longer than the file system takes
+    except OSError:  # the name is too long for the file system
         return False
 
 
 def _named(document: Document, source: str | FilePath) -> Document:
-    """Name a spec that names itself nowhere after its source."""
+    """If the document has no ``name``, derive one from the name of its source."""
     if document.data.get("name") is not None:
         return document
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", FilePath(source).stem)[:63].strip("-_")
@@ -248,7 +259,10 @@ if not TYPE_CHECKING:
 
 
 def _fitted(preset: Document, changed: Document) -> Document:
-    """Return a changed preset whose own ports and zones name only its members. The user's are left to validation."""
+    """Adapt a preset's ports, zones and links after its members were changed.
+
+    Entries that the user set are not adapted, so validation reports any that refer to a missing member.
+    """
     data: dict[str, Any] = dict(changed.data)
     if preset.data.keys().isdisjoint(_LAYOUT) or all(
         data.get(key) == preset.data.get(key) for key in _GROUPS

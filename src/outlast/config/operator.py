@@ -1,4 +1,4 @@
-"""The ``operator`` key of a drill: which of Outlast's own actions on a cluster are turned off."""
+"""The ``operator`` key of a drill, which turns off the recovery actions that Outlast performs on a cluster."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ OperatorActionName = Literal[
     "follow_script",
 ]
 OPERATOR_ACTIONS: Final[tuple[str, ...]] = get_args(OperatorActionName)
-"""Everything that Outlast does for a cluster without being asked."""
+"""All the actions that Outlast performs automatically on behalf of an operator."""
 
 
 def _by_name(value: object) -> object:

@@ -19,7 +19,12 @@ _OVERRIDE = re.compile(rf"(?P<key>{_PART}(?:\.{_PART})*)=(?P<value>.*)", re.DOTA
 
 @dataclass(frozen=True, slots=True)
 class Override:
-    """A parsed --set. path: the dotted key's parts. text: as it was given."""
+    """A parsed --set argument.
+
+    Attributes:
+        path: The parts of the dotted key.
+        text: The original ``key=value`` text.
+    """
 
     path: tuple[str, ...]
     value: JsonValue
@@ -27,14 +32,14 @@ class Override:
 
     @property
     def place(self) -> Place:
-        """Return where an error about this value points."""
+        """The location that errors about this value report."""
         return Place(f"--set {self.text}")
 
 
 def parse_override(text: str) -> Override:
-    """Return the override that ``key=value`` means; the value is YAML. A part with a dot in it is quoted.
+    """Parse ``key=value``. The value is YAML, and a part of the key that contains a dot must be in double quotes.
 
-    Raises ConfigError when it is not of that form, or no setting has that key.
+    Raises ConfigError if the text has another form or the setting is unknown.
     """
     place = f"--set {text}"
     match = _OVERRIDE.fullmatch(text)
@@ -49,7 +54,7 @@ def parse_override(text: str) -> Override:
 
 
 def split_overrides(texts: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the overrides of the cluster and those of the drill, for a command that takes both."""
+    """Split overrides into those for the cluster and those for the drill, for a command that accepts both."""
     overrides = [parse_override(text) for text in texts]
     cluster = tuple(override.text for override in overrides if scope_of(override.path[0]) == "cluster")
     drill = tuple(override.text for override in overrides if scope_of(override.path[0]) == "drill")
@@ -59,9 +64,11 @@ def split_overrides(texts: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, .
 def apply_overrides(
     document: Document, texts: Iterable[str], *, has_setting: Callable[[str], bool], what: str
 ) -> Document:
-    """Return the document with the overrides set, the last one winning.
+    """Return the document with the overrides applied. If a key is repeated, the last one wins.
 
-    has_setting: whether this document may hold a key. what: its name for the error when a key is another's.
+    Args:
+        has_setting: Returns whether a top-level key is valid in this kind of document.
+        what: The kind of document, such as "cluster", for the error about an invalid key.
     """
     for override in map(parse_override, texts):
         if not has_setting(override.path[0]):
@@ -71,7 +78,11 @@ def apply_overrides(
 
 
 def _with_override(document: Document, override: Override) -> Document:
-    """Set one value. Where a section is text or a mapping that holds the text, setting one form keeps the other."""
+    """Apply one override.
+
+    A section with a ``shorthand`` may be either a string or a mapping that contains the string. An override in
+    one form keeps what was set in the other form.
+    """
     path, key = override.path, override.path[0]
     present = document.data.get(key)
     is_text_extended = len(path) > 1 and isinstance(present, str)

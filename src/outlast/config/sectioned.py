@@ -1,7 +1,7 @@
 """Makes the sections of plugins behave like fields of ``ClusterSpec``.
 
-They are kept in one field, so that the class can be defined without reading entry points. As keyword arguments, in
-documents and in the JSON schema they stand beside the other keys.
+All sections are stored in one field, so that the class can be defined without reading entry points. In keyword
+arguments, documents and the JSON schema, each section is a top-level key like any other.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def _json_schema(section: ClusterSection[Any], handler: GetJsonSchemaHandler) ->
     default = section.to_json(section.default())
     stated = (
         {} if isinstance(default, dict) else {"default": default}
-    )  # as for a field with a default factory
+    )  # a mapping's default is omitted, as for a field with a default factory
     return {
         "title": section.key.replace("_", " ").title(),
         **schema,

@@ -30,7 +30,7 @@ from outlast.registry import Registry
 
 
 class HasSections(Protocol):
-    """A ``ClusterSpec``, whose module imports this one."""
+    """The part of ``ClusterSpec`` that sections use. Importing the class itself would be circular."""
 
     @property
     def sections(self) -> Mapping[str, object]:
@@ -94,11 +94,11 @@ class ClusterSection(Generic[ValueT]):
             )
 
     def of(self, spec: HasSections) -> ValueT:
-        """Return a cluster's value."""
+        """Return this section's value in a cluster, or the default if the cluster does not have the section."""
         return cast("ValueT", spec.sections[self.key]) if self.key in spec.sections else self.default()
 
     def replace(self, spec: SpecT, value: ValueT) -> SpecT:
-        """Return a cluster with another value. Raises pydantic.ValidationError."""
+        """Return a copy of the cluster in which this section has the given value. Raises pydantic.ValidationError."""
         return cast("SpecT", dataclasses.replace(cast("Any", spec), **{self.key: value}))
 
     @property
@@ -108,12 +108,12 @@ class ClusterSection(Generic[ValueT]):
 
     @cached_property
     def field(self) -> FieldInfo:
-        """The section described like a field of ``ClusterSpec``."""
+        """A pydantic ``FieldInfo`` that describes the section as if it were a field of ``ClusterSpec``."""
         described = Field(default_factory=self.default, description=self.description)
         return FieldInfo.from_annotated_attribute(self.annotation or self.default, described)  # type: ignore[arg-type]
 
     def validate(self, value: object) -> ValueT:
-        """Return the value for what a user wrote. Raises pydantic.ValidationError, with paths that start at the key."""
+        """Validate and convert user input. Raises pydantic.ValidationError, with paths that start at the key."""
         return self._adapter.validate_python({self.key: value})[self.key]
 
     def to_json(self, value: ValueT) -> JsonValue:
@@ -135,7 +135,7 @@ class ClusterSection(Generic[ValueT]):
 
 
 class _SectionRegistry(Registry[ClusterSection[Any]]):
-    """Refuses a section that is listed under another name than its key: its value would never be read."""
+    """Rejects a section that is registered under a name other than its key, as its value would never be read."""
 
     def __getitem__(self, name: str) -> ClusterSection[Any]:
         section = super().__getitem__(name)
@@ -150,7 +150,7 @@ SECTIONS: Final = _SectionRegistry("sections")
 
 
 class SectionValues(dict[str, object]):
-    """The validated sections of one cluster by key: every built-in one, its system's, and any other that it sets."""
+    """A cluster's validated sections by key: the built-in ones, those of its system, and any others that it sets."""
 
 
 def validated_sections(
@@ -170,7 +170,7 @@ def validated_sections(
 
 
 def in_order(fields: Mapping[str, ValueT], sections: Mapping[str, ValueT]) -> dict[str, ValueT]:
-    """Merge something about each field of ``ClusterSpec`` with the same about each section, in the order of a file."""
+    """Merge a mapping keyed by ``ClusterSpec`` field with one keyed by section, in the key order of a cluster file."""
     places = {
         key: SECTIONS[key].before if SECTIONS[key].before in fields else SECTIONS_FIELD for key in sections
     }

@@ -1,4 +1,4 @@
-"""A spec back as a document, so that a stored run can be repeated."""
+"""Converts a spec back to a document, so that a stored run can be repeated."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from outlast.config.cluster import ClusterSpec
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-_PORT = {"__all__": {"port"}}  # `ports` says it already, and can be set to {} in one place
+_PORT = {"__all__": {"port"}}  # omitted, so that `ports` is the only source and ports={} clears them all
 
 
 def to_document(spec: DataclassInstance) -> dict[str, JsonValue]:

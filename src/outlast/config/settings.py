@@ -1,4 +1,4 @@
-"""The table of settings: what --set and a file may say, derived from the models."""
+"""Lists the settings that --set and files accept. The list is derived from the models."""
 
 from __future__ import annotations
 
@@ -22,7 +22,12 @@ Scope = Literal["cluster", "drill", "workload"]
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """One key that a person may set. default: as JSON. scope: which document it belongs to."""
+    """A key that the user can set.
+
+    Attributes:
+        default: The default value, as JSON.
+        scope: Whether the key belongs to a cluster, a drill or a workload.
+    """
 
     key: str
     default: JsonValue
@@ -54,26 +59,26 @@ def _is_taken(section: str) -> bool:
 
 
 def scope_of(key: str) -> Literal["cluster", "drill"] | None:
-    """Return which document a dotted key belongs to, by its first part; None for neither.
+    """Return whether a dotted key belongs to the cluster or the drill, by its first part, or None if it is unknown.
 
-    ``name`` is in both and means the cluster's: a drill is named by its file.
+    Both have a ``name``. It is treated as the cluster's, because a drill is named after its file.
     """
     first = key.partition(".")[0]
     if first != "name" and first in settings_of(
         DrillSpec
-    ):  # first: an unknown key means reading entry points
+    ):  # the drill is checked first, because looking up an unknown cluster key reads entry points
         return "drill"
     return "cluster" if ClusterSpec.has_setting(first) else None
 
 
 def known_keys() -> tuple[str, ...]:
-    """Return the first parts of all keys, the cluster's before the drill's."""
+    """Return all top-level keys: first the cluster's, then the drill's."""
     return tuple(dict.fromkeys((*settings_of(ClusterSpec), *settings_of(DrillSpec))))
 
 
 def _rows(kind: type, scope: Scope, prefix: str = "") -> Iterator[Setting]:
     for key, field in settings_of(kind).items():
-        if field.description:  # a field without one is not for --set
+        if field.description:  # a field without a description is not meant for --set
             yield Setting(prefix + key, _default(field), field.description, scope)
 
 

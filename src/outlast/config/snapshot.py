@@ -12,14 +12,19 @@ from typing import Final
 
 @dataclass(slots=True)
 class FileSnapshot:
-    """The files that ``read_text`` has read, by their real paths. names: how each was first named."""
+    """The files that ``read_text`` has read.
+
+    Attributes:
+        contents: The content of each file, by its real path.
+        names: The path by which each file was first requested, by its real path.
+    """
 
     contents: dict[str, bytes] = field(default_factory=dict)
     names: dict[str, str] = field(default_factory=dict)
 
     @contextlib.contextmanager
     def active(self) -> Iterator[None]:
-        """Within a with block, ``read_text`` takes known files from here and adds the others."""
+        """Make ``read_text`` serve known files from this snapshot, and add new ones to it, within a with block."""
         token = ACTIVE_SNAPSHOT.set(self)
         try:
             yield
@@ -27,7 +32,6 @@ class FileSnapshot:
             ACTIVE_SNAPSHOT.reset(token)
 
     def add(self, file: str, content: bytes) -> None:
-        """Remember a file."""
         real = os.path.realpath(file)
         self.names[real], self.contents[real] = file, content
 

@@ -1,4 +1,4 @@
-"""Clusters as Outlast itself wrote them down: a lab's, a stored run's."""
+"""Loads the cluster specs that Outlast itself saved for a lab or a stored run."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class _StoredNodes:
 
 
 def stored_cluster(document: Mapping[str, JsonValue], file: str) -> ClusterSpec:
-    """Return the cluster of a stored document, as to_document wrote it. Raises ConfigError naming file."""
+    """Load a cluster from a document that ``to_document`` wrote. Raises a ConfigError that names the file."""
     return validate(ClusterSpec, parse_document(json.dumps(document), file=file, suffix=".json"))
 
 
@@ -40,10 +40,11 @@ def stored_nodes(document: Mapping[str, JsonValue], file: str) -> tuple[NodeSpec
 
 
 def read_stored_cluster(path: Path) -> ClusterSpec:
-    """Return the cluster that a file holds, as to_document wrote it. Raises ConfigError, PluginError.
+    """Load a cluster from a file that holds the output of ``to_document``. Raises ConfigError or PluginError.
 
-    What was validated when it was written is not validated again, which took longer than all else that a look at a lab
-    does; a file of another version, a damaged one, or one with a third party's section, is.
+    The spec was validated before it was written, so validation is skipped: it would take longer than everything
+    else that a command does to inspect a lab. A file is validated only if it is from another version, is
+    damaged, or has a third-party section.
     """
     with contextlib.suppress(OSError, ValueError, TypeError, AttributeError, KeyError):
         return _as_written(json.loads(path.read_bytes()))
@@ -57,7 +58,10 @@ def read_stored_cluster(path: Path) -> ClusterSpec:
 
 
 def _as_written(document: dict[str, Any]) -> ClusterSpec:
-    """Return the cluster of a whole document of this version. Raises the errors above for any other."""
+    """Build a cluster, without validation, from a complete document of this version.
+
+    Any other document raises one of the errors that ``read_stored_cluster`` suppresses.
+    """
     ports = document["ports"]
     parts = {
         group: tuple(_made(kind, {**member, "port": ports.get(member["name"])}) for member in document[group])
@@ -87,7 +91,7 @@ def _section(key: str, value: Any) -> object:
 
 
 def _made(kind: type[T], values: Mapping[str, object]) -> T:
-    """Return an instance with these values as they are. Raises ValueError unless they are all that it has."""
+    """Create an instance without validation. Raises ValueError unless the keys are exactly the class's fields."""
     names = kind.__slots__  # type: ignore[attr-defined]
     if values.keys() != set(names):
         raise ValueError(f"{kind.__name__} must have exactly these fields: {', '.join(names)}")

@@ -1,4 +1,4 @@
-"""Several targets for one fault. A list is kept as one text with commas, which is also how ``--on`` takes it."""
+"""Lists of targets for one fault. A list is stored as a comma-separated string, the form that ``--on`` accepts."""
 
 from __future__ import annotations
 
@@ -8,13 +8,14 @@ from typing import Final
 from outlast.errors import ConfigError
 
 DRAWN: Final = ("sync-standby", "one-standby", "dcs-member", "watchdog-standby")
-"""Targets that are one host drawn from several. In a list, each is drawn from the hosts that are not in it yet."""
+"""Targets that pick one host from several candidates. In a list, each picks a host that is not yet selected."""
 
 
 def split_targets(on: str) -> tuple[str, ...]:
-    """Return the targets in a text, in the order in which they are resolved: those that are drawn come last.
+    """Split a comma-separated list into targets, in the order of resolution: the ``DRAWN`` targets come last.
 
-    Raises ConfigError for an empty or repeated target, and for a link among others.
+    Raises ConfigError for an empty target, a repeated target that is not in ``DRAWN``, or a link that is
+    combined with other targets.
     """
     targets = [target.strip() for target in on.split(",")]
     for place, target in enumerate(targets):
@@ -36,7 +37,7 @@ def split_targets(on: str) -> tuple[str, ...]:
 
 
 def join_targets(on: str | Sequence[str]) -> str:
-    """Return one target or a list of them as one text. Raises ConfigError as ``split_targets`` does."""
+    """Return one target or a list as a comma-separated string. Raises ConfigError as ``split_targets`` does."""
     text = on if isinstance(on, str) else ",".join(on)
     split_targets(text)
     return text

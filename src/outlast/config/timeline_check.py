@@ -15,7 +15,11 @@ _ROUNDING_S = 1e-6
 
 
 def check_timeline(drill: DrillSpec, document: Document) -> None:
-    """Raise ConfigError for a ``heal`` or ``until`` that cannot take effect. document: what the drill was read from."""
+    """Raise ConfigError for a ``heal`` or ``until`` that cannot take effect.
+
+    Args:
+        document: The document that the drill was loaded from, which provides the locations of its keys.
+    """
     if conflict := until_conflict(drill):
         raise document.error(conflict.reason, conflict.path, hint=conflict.hint)
     ends_where = document.place(("duration",)).file
@@ -40,7 +44,10 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
 
 
 def with_late_heals_at_end(drill: DrillSpec) -> DrillSpec:
-    """Return a drill that was cut short as a file must state it: faults that outlast it have ``heal: end``."""
+    """Return the drill with ``heal: end`` for each fault that would be healed after the drill ends.
+
+    A drill that was shortened on the command line needs this to be valid as a file.
+    """
     timeline = (
         replace(entry, heal="end") if _heals_late(entry, drill) else entry for entry in drill.timeline
     )

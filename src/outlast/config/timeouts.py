@@ -1,4 +1,4 @@
-"""The timeouts of a workload's clients, as a drill states them.
+"""The client timeouts that a drill can set for a workload.
 
 Source: PostgreSQL manual, "Parameter Key Words" of libpq; tcp(7) for the bounds of the keepalives.
 """
@@ -22,7 +22,10 @@ _MOST_S: Final = 32_767
 _PROBES_MAX: Final = 127
 
 Timeouts = Mapping[str, float | None]
-"""Stated timeouts by name, in seconds (keepalives_count: probes). None: the client sets none."""
+"""The configured timeouts by name, in seconds, except that ``keepalives_count`` is a number of probes.
+
+None means that the client does not set that timeout.
+"""
 
 
 def _timeout(name: str, value: object) -> float | None:

@@ -61,14 +61,14 @@ def traits_of(system: str) -> SystemTraits:
 
 
 def systems_with(has: Callable[[SystemTraits], object]) -> list[str]:
-    """Return the titles of the systems that have a trait, for a message."""
+    """Return the titles of the systems that have a trait, for use in a message."""
     listed = dict(TRAITS.items())
     systems = {name: listed.get(name, SystemTraits()) for name in Registry("systems")}
     return [traits.title or name for name, traits in systems.items() if has(traits)]
 
 
 def offered(kind: str | None, own: Callable[[SystemTraits], tuple[str, ...]]) -> Iterator[str]:
-    """Yield the names of one kind of part, and the names that systems provide themselves.
+    """Yield the names in the registry ``kind``, if it is given, and those that ``own`` finds in each system's traits.
 
     Built-in names come first, so that a search for one of them reads no entry points. Names may repeat.
     """

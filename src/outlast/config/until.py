@@ -1,4 +1,4 @@
-"""When a drill may end its load at recovery (``until: recovered``), and when it must run for its duration."""
+"""Decides whether a drill can stop its workload at recovery (``until: recovered``) or must run its full duration."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.config.overrides import Override, parse_override
 
 @dataclass(frozen=True, slots=True)
 class UntilConflict:
-    """A key that does not go with ``until: recovered``."""
+    """A key that conflicts with ``until: recovered``."""
 
     path: Path
     reason: str
@@ -49,15 +49,16 @@ def until_conflict(drill: DrillSpec) -> UntilConflict | None:
 
 
 def with_overrides_first(document: Document, written: Document, overrides: Sequence[str]) -> Document:
-    """Return a drill's document, set to run for its duration if the overrides outrank its ``until: recovered``.
+    """Replace ``until: recovered`` with ``until: duration`` if the overrides call for the full duration.
 
-    A file's ``until`` suits the file's own experiment. Another duration, timeline or workload, or a limit on the whole
-    run, gets the full duration, unless the overrides state ``until`` as well.
+    The ``until`` in a file was chosen for that file's experiment. If an override changes the duration, the
+    timeline or the set of workloads, or changes the checks while one of them covers the entire run, the drill
+    runs for its full duration. An override of ``until`` itself always wins.
 
     Args:
         document: The drill with the overrides applied.
-        written: The drill as its file has it.
-        overrides: The ``key=value`` texts that were applied.
+        written: The drill as it is in its file.
+        overrides: The ``key=value`` strings that were applied.
     """
     parsed = [parse_override(text) for text in overrides]
     if written.data.get("until") != "recovered" or any(one.path[0] == "until" for one in parsed):

@@ -1,4 +1,4 @@
-"""From a document to a model, and from pydantic's errors to the one that a person reads."""
+"""Validates a document against a model, and turns pydantic's errors into a single error for the user."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Model = TypeVar("Model")
 def validate(kind: type[Model], document: Document, *, context: str | None = None) -> Model:
     """Return the model that a document describes. A key without a value takes its default.
 
-    Raises ConfigError for the fault that stands first in the document.
+    Raises ConfigError for the error that comes first in the document.
     """
     data = {key: value for key, value in document.data.items() if value is not None}
     try:
@@ -34,7 +34,7 @@ def validate(kind: type[Model], document: Document, *, context: str | None = Non
 
 
 def settings_of(kind: type) -> dict[str, FieldInfo]:
-    """Return a model's fields by the key that a person writes."""
+    """Return a model's fields by the key that is used in files."""
     if issubclass(kind, Sectioned):
         return kind.all_settings()
     fields: dict[str, FieldInfo] = kind.__pydantic_fields__  # type: ignore[attr-defined]
@@ -46,7 +46,7 @@ def _key(name: str, field: FieldInfo) -> str:
 
 
 class _Fault:
-    """One of pydantic's errors, with the path it really means."""
+    """One of pydantic's errors, with its path translated to a path in the document."""
 
     def __init__(self, detail: ErrorDetails, kind: type) -> None:
         self._detail = detail
@@ -90,13 +90,13 @@ class _Fault:
 
 
 def _model_at(kind: type, path: Path) -> type | None:
-    """Return the model that a path leads to, following annotations; None where settings are free."""
+    """Return the model at a path by following type annotations, or None if the value there is free-form."""
     here: type | None = kind
     for part in path:
         if isinstance(part, int) or here is None:
             continue
         field = settings_of(here).get(part)
-        if field is None:  # a name chosen by the person, as in workload.NAME
+        if field is None:  # a name that the user chose, as in workload.NAME
             continue
         here = next(_models_in(field.annotation), None)
     return here

@@ -1,4 +1,4 @@
-"""A cluster, or a drill with its cluster, as the file that a person would write."""
+"""Writes a cluster, or a drill with its cluster, as a concise YAML file for users to read and edit."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _ORDER: Final = (
 
 
 def written(spec: ClusterSpec) -> str:
-    """Return a cluster file that loads to an equal specification: only what is not the default anyway."""
+    """Return the text of a cluster file that loads to an equal spec. Most settings at their default are omitted."""
     document = to_document(spec)
     count = len(spec.nodes)
     plainest = to_document(
@@ -61,7 +61,7 @@ def written(spec: ClusterSpec) -> str:
 
 
 def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
-    """Return a drill file that runs like this drill and brings its cluster along, as far as no preset has it."""
+    """Return the text of an equivalent drill file that embeds the cluster as a preset plus the differing settings."""
     drill = with_late_heals_at_end(drill)
     plainest = to_document(DrillSpec(name=drill.name))
     document = {
@@ -70,7 +70,7 @@ def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
         if key == "name" or (key != "cluster" and value != plainest[key])
     }
     for name, load in drill.workload.items():
-        if load.timeouts:  # a null would be left out, and the default timeout would be back
+        if load.timeouts:  # a null would be omitted, which would restore the default timeout
             cast("Any", document)["workload"][name]["timeouts"] = {
                 key: value or NONE for key, value in load.timeouts.items()
             }
@@ -87,21 +87,21 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
             own = {
                 key: value for key, value in document.items() if key != "name" and value != preset.get(key)
             }
-            if "ports" in own:  # a preset's ports yield to others by themselves; a file's do not
+            if "ports" in own:  # by default, only a preset's ports fall back to free ones
                 own["ports_if_free"] = [name for name in cluster.ports_if_free if name in cluster.ports]
             differing.append({"preset": name, **own})
     return min(differing, key=len)
 
 
 def yaml_text(document: Mapping[str, JsonValue]) -> str:
-    """Return a document as the YAML that a person would write, its keys in their order."""
-    # In a drill's cluster an empty value says something: it replaces the preset's.
+    """Format a document as readable YAML, preserving the order of its keys."""
+    # Empty values under a drill's cluster key are kept, because they override the preset's values.
     return _yaml_text(document, ("cluster",))
 
 
 def _yaml_text(document: Mapping[str, JsonValue], with_empty_values: Container[str]) -> str:
     yaml, out = YAML(), io.StringIO()
-    yaml.width = 2 * LINE_CHARS  # what fits a line is decided below, and never broken
+    yaml.width = 2 * LINE_CHARS  # _laid_out decides what fits on a line, so the emitter must not wrap
     entries = {
         key: _laid_out(value, len(key), whole=key in with_empty_values) for key, value in document.items()
     }
@@ -110,14 +110,18 @@ def _yaml_text(document: Mapping[str, JsonValue], with_empty_values: Container[s
 
 
 def _without_role(member: JsonValue) -> JsonValue:
-    """Return a member of the DCS without the role of a PostgreSQL server, which it has only in the model."""
+    """Remove ``role`` from a DCS member. It has that field only because it shares a model with PostgreSQL nodes."""
     return (
         {key: value for key, value in member.items() if key != "role"} if isinstance(member, dict) else member
     )
 
 
 def _laid_out(value: JsonValue, indent: int, *, whole: bool = False) -> object:
-    """Return a value on one line where it fits and holds nothing nested. whole: with its empty entries, too."""
+    """Choose the YAML style of a value: flow style if it is simple and fits on one line, otherwise block style.
+
+    Args:
+        whole: Keep mapping entries whose value is empty. By default they are omitted.
+    """
     if isinstance(value, Mapping):
         entries = {
             key: _laid_out(inner, indent + len(key), whole=whole)

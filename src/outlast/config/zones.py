@@ -17,7 +17,10 @@ from outlast.errors import ConfigError
 ZONE: Final = "zone:"
 LINK: Final = "link:"
 DELAY_S_MAX: Final = 0.2
-"""One way, which is enough for any two places on earth. Probes would take a slower link for a cut one."""
+"""The maximum one-way delay, which is enough for any two places on earth.
+
+Probes would mistake a slower link for a partition.
+"""
 
 _KBIT: Final = {"k": 1, "m": 1000, "g": 1_000_000}
 _RATE_KBIT_MAX: Final = 10_000_000
@@ -47,7 +50,7 @@ _Kbit = Annotated[int, PlainValidator(_kbit), PlainSerializer(lambda kbit: f"{kb
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class LinkSpec:
-    """What packets between two zones meet, in each direction. rate_kbit: for each pair of hosts."""
+    """The network conditions between two zones, in each direction. ``rate_kbit`` applies to each pair of hosts."""
 
     delay_s: DurationS = Field(default=0.0, validation_alias="delay", serialization_alias="delay")
     jitter_s: DurationS = Field(default=0.0, validation_alias="jitter", serialization_alias="jitter")
@@ -69,7 +72,11 @@ def link_ends(zones: Zones) -> dict[str, tuple[str, str]]:
 
 
 def check_zones(zones: Zones, links: Mapping[str, LinkSpec], members: Sequence[str]) -> None:
-    """Raise a validator's error unless zones list known members, each once, and links join two zones, each once."""
+    """Validate zones and links.
+
+    Each zone must list known members, and a member can be in only one zone. Each link must join two zones and
+    be defined only once.
+    """
     placed: dict[str, str] = {}
     for zone, names in zones.items():
         if not names:

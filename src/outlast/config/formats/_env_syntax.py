@@ -1,4 +1,4 @@
-"""What the dialects of env files share: lines, comments, ``export`` and quotes."""
+"""The syntax that all env file dialects share: lines, comments, ``export`` and quotes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,14 @@ ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r"}
 
 
 class EnvEntry(NamedTuple):
-    """An entry. key: None if the line is not an assignment. rest: its line after the separator, if it has one."""
+    """An entry in an env file.
+
+    Attributes:
+        key: The variable's name, or None if the line is not an assignment.
+        rest: The rest of the line after the separator, or None if there is no separator.
+        single: The text between the quotes, if the value is in single quotes.
+        double: The same for double quotes. Escapes are not yet resolved.
+    """
 
     line: int
     text: str
@@ -24,7 +31,10 @@ class EnvEntry(NamedTuple):
 def env_entries(
     text: str, *, blank: str, key: str, separator: str, in_single: str, after_quote: str = ""
 ) -> Iterator[EnvEntry]:
-    """Yield the entries of a file. A quoted value may span lines. The keywords are the dialect's patterns."""
+    """Yield the entries of a file. A quoted value may span lines.
+
+    The keyword arguments are the regular expressions that define the dialect.
+    """
     assignment = re.compile(rf"{blank}*(?:export{blank}+)?({key}){blank}*(?:{separator}(.*))?")
     quotes = re.compile(rf"(?ms)[ \t]*(?:'(?P<single>(?:{in_single})*+)'|{DOUBLE_QUOTED}){after_quote}")
     end = skip_to = 0

@@ -1,17 +1,20 @@
-"""What the readers share: paths into a document, the lines they were found on, and the one error."""
+"""The limits, types and error class that all parsers share."""
 
 from __future__ import annotations
 
 DEPTH_MAX = 32
-"""Levels of nesting a reader follows. Ours need six; the limit keeps recursion far from Python's own."""
+"""The maximum nesting depth. Outlast's own files need six levels; the limit stays far below Python's own."""
 
 VALUES_MAX = 20_000
-"""Values in a document once its aliases are unfolded."""
+"""The maximum number of values in a document after its aliases are expanded."""
 
 TOO_MANY = f"contains more than {VALUES_MAX} values"
 
 INT_DIGITS_MAX = 40
-"""Digits of a whole number that a reader takes: whatever fits 64 bits has fewer, and int() refuses some thousands."""
+"""The maximum number of digits in an integer.
+
+Every 64-bit integer has fewer, and int() raises an error for a string of several thousand digits.
+"""
 
 TOO_LARGE = "the number does not fit in 64 bits"
 
@@ -19,11 +22,11 @@ Path = tuple[str | int, ...]
 """Where a value sits in a document: keys and list indices from the top."""
 
 Lines = dict[Path, int]
-"""The 1-based line on which each key or list item begins. A path may be missing; its parent's line serves."""
+"""The 1-based line on which each key or list item begins. For a missing path, use its parent's line."""
 
 
 class ReadError(Exception):
-    """Text that is not what its format allows. line: 1-based, or None when the format gives none."""
+    """A syntax error or an exceeded limit. ``line`` is 1-based, or None if the line is unknown."""
 
     def __init__(self, message: str, line: int | None = None) -> None:
         super().__init__(message)

@@ -1,4 +1,4 @@
-"""The syntax of env files: a shell's assignments, in which nothing is expanded."""
+"""Parses env files, which contain shell-style assignments. Variables are not expanded."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ _VALUE = re.compile(
 
 
 def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> dict[str, tuple[str, int]]:
-    """Return each key with its value and 1-based line. Raises ConfigError for what is not an assignment.
+    """Return each key with its value and 1-based line. Raises ConfigError for a line that is not an assignment.
 
     Args:
         text: The file's content.
-        file: Its name, for errors.
-        wanted: The keys whose values are read; None for all. Any other key has the value "". It belongs to another
-            program, so it may repeat, and its quoted value may span lines.
+        file: The file's name, for errors.
+        wanted: The keys whose values are read, or None for all. Any other key gets the value "". Such a key
+            belongs to another program, so it may repeat, and its quoted value may span lines.
     """
     values: dict[str, tuple[str, int]] = {}
     for number, line, key, rest, _, _ in env_entries(

@@ -1,7 +1,7 @@
-"""JSON with the line of each key.
+"""Parses JSON and records the line of each key.
 
-The standard library reads the scalars; objects and arrays are walked here, since it keeps no positions and
-takes the last of two equal keys. Source: RFC 8259.
+The standard library parses the scalars. Objects and arrays are parsed here, because the standard library keeps
+no positions and silently accepts duplicate keys. Source: RFC 8259.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _SPACE = re.compile(r"[ \t\n\r]*")
 
 
 def parse_json(text: str) -> tuple[object, Lines]:
-    """Return the value of a JSON document and its keys' lines; None for an empty one. Raises ReadError."""
+    """Return a JSON document's value (None if it is empty) and the line of each key. Raises ReadError."""
     return _Reader(text).document()
 
 
@@ -94,12 +94,12 @@ class _Reader:
             raise self._error(f"invalid JSON: {error.msg}") from error
         except ReadError as error:
             raise self._error(error.message) from error
-        except ValueError as error:  # a constant refused above
+        except ValueError as error:  # _refuse rejected NaN or Infinity
             raise self._error(f"invalid JSON: {error}") from error
         return value
 
     def _peek(self) -> str:
-        """Skip white space; return the next character, or nothing at the end."""
+        """Skip whitespace and return the next character, or "" at the end of the text."""
         match = _SPACE.match(self._text, self._at)
         self._at = match.end() if match else self._at
         return self._text[self._at : self._at + 1]

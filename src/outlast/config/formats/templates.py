@@ -13,13 +13,16 @@ _PLACEHOLDER: Final = re.compile(
     r"|%\{~? *+(?:if|else|endif|for|endfor)\b[^{}\n]{0,300}\}"
 )
 MARKED_NAME: Final = re.compile(r"(?<![\w%@])(%{1,3}|@{1,3})[A-Za-z_][\w.]{2,60}\1(?![\w%@])")
-"""``%NAME%`` or ``@NAME@``. A password or a LIKE pattern may look the same, so it is not enough to refuse a value."""
+"""Matches ``%NAME%`` or ``@NAME@``. A password or a LIKE pattern can match too, so a match alone is not an error."""
 
 ANY_PLACEHOLDER: Final = re.compile(
     r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$(?!user\b|libdir\b)\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`|<%.*%>"
     rf"|{MARKED_NAME.pattern}"
 )
-"""Also a shell's variables and commands, and ``__NAME__``. Use it only for values that cannot hold such text."""
+"""Also matches shell variables, command substitutions and ``__NAME__``.
+
+Use it only for values that cannot legitimately contain such text.
+"""
 
 _RENDER: Final = "use the rendered file (from the server, or from helm template), or fill in the value"
 
@@ -35,7 +38,12 @@ def placeholder_in(value: object) -> str | None:
 
 
 def placeholder_on_line(text: str, line: int, *, quoted: bool = True) -> str | None:
-    """Return the first placeholder on a 1-based line that does not parse. quoted: whether one in quotes counts."""
+    """Return the first placeholder on a line that failed to parse, or None.
+
+    Args:
+        line: The 1-based line number.
+        quoted: Whether a placeholder inside quotes counts.
+    """
     lines = text.split("\n")
     code = without_comment(lines[line - 1]) if 1 <= line <= len(lines) else ""
     found = _PLACEHOLDER.search(code) or MARKED_NAME.search(code)
@@ -54,7 +62,10 @@ def first_statement(text: str) -> tuple[str, int] | None:
 
 
 def unfilled(placeholder: str, *, file: str, line: int | None, key: str | None = None) -> ConfigError:
-    """Return the error for a placeholder. It shows a plain variable only, because a default may be a password."""
+    """Return the error for an unrendered placeholder.
+
+    Only a plain variable is shown in full, because an expression may contain a default password.
+    """
     is_plain = re.fullmatch(r"[{<%=+ -]+[\w.$ ]{1,60}[}>% -]+", placeholder)
     shown = placeholder if is_plain else f"{placeholder[:2]} … {placeholder[-2:]}"
     if marked := MARKED_NAME.fullmatch(placeholder):

@@ -16,15 +16,15 @@ NOT_UTF8: Final = "not valid UTF-8"
 _BAD_BYTE: Final = re.compile("[\udc80-\udcff]")
 _NEWLINE: Final = re.compile(r"\r\r?\n|\r")
 QUOTED: Final = re.compile(r"""(?<!\w)(?:'[^']*+'?|"(?:[^"\\]|\\.)*+"?)""")
-"""A quoted value, to the end of the line if it is not closed. An apostrophe inside a word opens none."""
+"""Matches a quoted value, up to the end of the line if it is not closed. An apostrophe in a word is not a quote."""
 _QUOTED_OR_COMMENT: Final = re.compile(rf"{QUOTED.pattern}|(?P<comment>^\s*+;|(?<!\S)#)")
 
 
 def decode(content: bytes, *, file: str) -> str:
-    """Return a file's text, with LF line ends and no byte order mark.
+    """Return a file's text, with LF line endings and no byte order mark.
 
-    A comment may be in a legacy code page such as cp1252. A value may not, because nothing says which code page it is.
-    Raises ConfigError with the line.
+    Comments may be in a legacy code page such as cp1252. Values may not, because the code page cannot be
+    determined. Raises ConfigError with the line number.
     """
     encoding = detect_encoding(content)
     try:
@@ -45,6 +45,6 @@ def decode(content: bytes, *, file: str) -> str:
 
 
 def without_comment(line: str) -> str:
-    """Return a line up to its comment: a ``#`` after a blank and outside quotes, or a leading ``;``."""
+    """Strip a line's comment, which starts at a leading ``;`` or at an unquoted ``#`` that begins a word."""
     start = next((match.start() for match in _QUOTED_OR_COMMENT.finditer(line) if match["comment"]), None)
     return line[:start]

@@ -1,7 +1,8 @@
-"""TOML, read by the standard library, with the lines of its keys found beside it.
+"""Parses TOML with the standard library and records the line of each key.
 
-tomllib keeps no positions, so a second, shallow pass looks for table headers and ``key =``. A multi-line text
-that looks like TOML may mislead that pass; it then names a wrong line, never a wrong value.
+tomllib keeps no positions, so a second, shallow pass searches for table headers and ``key =``. A multi-line
+string that looks like TOML can mislead that pass. The result is then a wrong line number, but never a wrong
+value.
 """
 
 from __future__ import annotations
@@ -22,8 +23,8 @@ _AT_LINE = re.compile(r"\(at line (\d+), column \d+\)$|\(at end of document\)$")
 
 
 def parse_toml(text: str) -> tuple[object, Lines]:
-    """Return the value of a TOML document and its keys' lines; None for an empty one. Raises ReadError."""
-    # tomllib keeps each prefix of a dotted key: one of 100,000 parts would take 40 GB.
+    """Return a TOML document's value (None if it is empty) and the line of each key. Raises ReadError."""
+    # tomllib stores every prefix of a dotted key, so a key with 100,000 parts would take 40 GB.
     if long := _LONG_KEY.search(text):
         line = text.count("\n", 0, long.start()) + 1
         raise ReadError(f"a dotted key has more than {DEPTH_MAX} parts", line)
@@ -34,7 +35,7 @@ def parse_toml(text: str) -> tuple[object, Lines]:
         match = _AT_LINE.search(message)
         line = int(match[1]) if match and match[1] else text.count("\n") + 1
         raise ReadError(f"invalid TOML: {_AT_LINE.sub('', message).strip()}", line) from error
-    except ValueError as error:  # an int of some thousand digits, a date that is none
+    except ValueError as error:  # an integer with thousands of digits, or an invalid date
         if long := _LONG_INT.search(text):
             raise ReadError(TOO_LARGE, text.count("\n", 0, long.start()) + 1) from error
         raise ReadError(f"invalid TOML: {error}") from error

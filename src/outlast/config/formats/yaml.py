@@ -1,7 +1,9 @@
-"""YAML 1.2, with the core schema and merge keys.
+"""Parses YAML 1.2, with the core schema and merge keys.
 
-Values are built from parser events by hand: that gives the line of each key, sees duplicate keys, and leaves
-nothing that a tag could construct. Aliases share one value; whoever copies it bounds what they unfold to.
+Values are built directly from parser events. This yields the line of each key, detects duplicate keys, and
+prevents tags from constructing objects. Aliases share one value, so code that copies the result must limit how
+far they expand.
+
 Source: YAML 1.2.2, chapter 10.3.2 (tag resolution of the core schema); yaml.org/type/merge.html.
 """
 
@@ -53,11 +55,15 @@ _CACHED_CHARS_MAX: Final = 1 << 16
 def parse_yaml(
     text: str, *, tags: bool = False, repeated: list[tuple[str, int]] | None = None
 ) -> tuple[object, Lines]:
-    """Return the value of a YAML document and the lines of its keys; None for an empty document. tags: pass over them
-    instead of refusing them; a tagged scalar is text. Such files are for YAML 1.1 programs, so 0600 is octal.
-    repeated: let the last of duplicate keys win, as PyYAML does, and add each overridden key and its line to this list.
+    """Return a YAML document's value (None if it is empty) and the line of each key.
 
-    Raises ReadError for anything that is not one YAML 1.2 document.
+    Raises ReadError unless the text is a single valid YAML 1.2 document.
+
+    Args:
+        tags: Ignore tags instead of rejecting them, and read a tagged scalar as a string. Such files are
+            written for YAML 1.1 programs, so 0600 is then read as octal.
+        repeated: If this list is given, the last of duplicate keys wins, as in PyYAML. Each overridden key is
+            appended to the list with its line.
     """
     read = _parsed if len(text) <= _CACHED_CHARS_MAX else _parsed.__wrapped__
     value, lines, overridden = read(text, tags=tags, may_repeat=repeated is not None)
@@ -68,7 +74,7 @@ def parse_yaml(
 
 @lru_cache(maxsize=64)
 def _parsed(text: str, *, tags: bool, may_repeat: bool) -> tuple[object, Lines, list[tuple[str, int]]]:
-    """Cached, because the parser is slow and several readers look at the same file."""
+    """Parse YAML. The result is cached, because the parser is slow and several importers read the same file."""
     repeated: list[tuple[str, int]] = []
     try:
         events = YAML(typ="safe", pure=True).parse(text)
@@ -92,7 +98,7 @@ class _Builder:
         self._anchors: dict[str, object] = {}
         self._lines: Lines = {}
         self._key_lines: dict[int, tuple[object, dict[str, int]]] = {}
-        """By the id of a mapping: the mapping, which keeps that id taken, and the line of each of its keys."""
+        """Each mapping and the lines of its keys, by id(). Holding the mapping keeps its id from being reused."""
         self._inherited = 0
 
     def document(self) -> tuple[object, Lines]:
@@ -115,7 +121,7 @@ class _Builder:
             if event.anchor not in self._anchors:
                 raise ReadError("undefined alias; quote a value that starts with *", _line(event))
             return self._anchors[event.anchor]
-        assert isinstance(event, NodeEvent)  # the parser's grammar leaves nothing else here
+        assert isinstance(event, NodeEvent)  # the grammar allows no other event here
         if isinstance(event, ScalarEvent | CollectionStartEvent) and event.tag is not None and not self._tags:
             raise ReadError("YAML tags are not supported; quote a value that starts with !", _line(event))
         if len(path) > DEPTH_MAX:
@@ -167,7 +173,7 @@ class _Builder:
         return mapping
 
     def _parents(self, key: ScalarEvent, path: Path) -> list[dict[str, object]]:
-        """Return the mappings that a merge key names."""
+        """Return the mappings that a merge key refers to."""
         value = self._value(next(self._events), (*path, "<<"))
         named = value if isinstance(value, list) else [value]
         parents = [parent for parent in named if isinstance(parent, dict)]
@@ -176,7 +182,7 @@ class _Builder:
         return parents
 
     def _inherit_lines(self, value: object, path: Path) -> None:
-        """Give the keys below a merged value the lines on which they were written."""
+        """Record the original line of each key that is nested in a merged value."""
         if isinstance(value, dict) and len(path) <= DEPTH_MAX:
             for key, line in self._key_lines[id(value)][1].items():
                 self._count_inherited()
@@ -202,7 +208,7 @@ def _line(event: Event) -> int:
 
 
 def _scalar(event: ScalarEvent, *, octal: bool) -> object:
-    """Return the value of a scalar: text when it is quoted or a block, else what the core schema says."""
+    """Return a scalar's value. Quoted and block scalars are strings, and plain ones follow the core schema."""
     text: str = event.value
     plain = event.implicit[0]
     if not plain:

@@ -1,4 +1,4 @@
-"""Files of assignments, one a line: ``name = value`` with comments, quotes and, in some, sections."""
+"""Parses files with one ``name = value`` assignment per line, with comments, quotes and optional sections."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _SECTION = re.compile(r"\s*\[(?P<name>[^\]]+)\]\s*(?:[#;].*)?")
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """One assignment. section: "" before the first one."""
+    """One assignment. ``section`` is "" for an assignment that precedes the first section header."""
 
     at: At
     section: str
@@ -22,9 +22,9 @@ class Assignment:
 
 
 def assignments(source: Source) -> Iterator[Assignment]:
-    """Yield each assignment of a file. Quotes around a value go, a comment after it too.
+    """Yield each assignment in a file, without a trailing comment or the single quotes around its value.
 
-    Raises ConfigError for a line that is neither assignment, section nor comment.
+    Raises ConfigError for a line that is not an assignment, a section header or a comment.
     """
     section = ""
     for number, line in enumerate(source.text.splitlines(), start=1):
@@ -40,7 +40,7 @@ def assignments(source: Source) -> Iterator[Assignment]:
             yield Assignment(At(source.file, number, "include"), section, "include", text)
             continue
         if not equals:
-            parts = text.split(None, 1)  # postgresql.conf and its kin let the sign out
+            parts = text.split(None, 1)  # the = is optional in postgresql.conf and similar files
             if len(parts) != 2 or not re.fullmatch(r"[A-Za-z_][\w.]*", parts[0]):
                 raise At(source.file, number, section).error(
                     "invalid assignment", hint="each line must be NAME = VALUE, a [section] or a comment"

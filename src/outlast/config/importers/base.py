@@ -1,4 +1,4 @@
-"""What all importers share: a source file, a note for each of its lines, and the hiding of secrets."""
+"""The code that all importers share: source files, the notes about their lines, and the redaction of secrets."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ _SECRET_WORD: Final = re.compile(
 
 
 def tolerant_yaml(text: str, repeated: list[tuple[str, int]] | None = None) -> tuple[object, Lines]:
-    """Parse YAML in which tags are passed over: people's files have ``!vault`` and ``!reset``."""
+    """Parse YAML and ignore its tags, because users' files contain tags such as ``!vault`` and ``!reset``."""
     return parse_yaml(text, tags=True, repeated=repeated)
 
 
 class Action(StrEnum):
-    """What became of a line."""
+    """What the import did with a line."""
 
     TAKEN = "taken"
     CHANGED = "changed"
@@ -59,16 +59,19 @@ class At:
             object.__setattr__(self, "key", cut_at_secret(self.key))
 
     def error(self, message: str, *, hint: str | None = None) -> ConfigError:
-        """Return the error that names this place."""
+        """Return a ConfigError for this location."""
         return ConfigError(message, file=self.file, key=self.key or None, line=self.line, hint=hint)
 
 
 @dataclass(frozen=True, slots=True)
 class ImportNote:
-    """What became of one line of a person's file, and why. No password is ever in its words.
+    """What the import did with one line of a user's file, and why.
 
-    A line that is changed or left out is a decisive difference, unless its note is ``harmless``. ``key`` is the key of
-    the cluster file that the line states, or ``("nodes", NAME)`` for a node. ``item`` is its entry if that is a list.
+    Attributes:
+        words: The explanation for the user. It never contains a password.
+        harmless: Unless this is set, a line that was changed or left out is a decisive difference.
+        key: The cluster file key that the line sets, or ``("nodes", NAME)`` for a node.
+        item: The list entry that the line sets, if the key holds a list.
     """
 
     at: At
@@ -88,10 +91,10 @@ class Source:
 
     @classmethod
     def read(cls, file: str) -> Source:
-        """Return a file's text. Raises ConfigError if it is unreadable, too large, not text, or a template.
+        """Read a file. Raises ConfigError if it is unreadable, too large, not text, or a template.
 
-        A line such as ``{% for host in hosts %}`` decides which other lines exist, so such a file cannot be read.
-        Inside a YAML value it affects that value only.
+        A statement such as ``{% for host in hosts %}`` determines which other lines exist, so a file that has
+        one is rejected. A statement inside a YAML value is accepted, because it affects only that value.
         """
         source = cls(file, read_text(Path(file)))
         if (statement := first_statement(source.text)) and not source.is_yaml():
@@ -99,7 +102,7 @@ class Source:
         return source
 
     def is_yaml(self) -> bool:
-        """Return whether each of its documents is a YAML mapping."""
+        """Return whether every document in the file is a YAML mapping."""
         try:
             for document in self.documents():
                 document.yaml()
@@ -113,7 +116,7 @@ class Source:
         return Path(self.file).name.lower()
 
     def documents(self) -> Iterator[Source]:
-        """Yield each document of a YAML file that holds several, its lines numbered as in the file."""
+        """Yield each document of a YAML file, padded so that its line numbers match those of the file."""
         lines = self.text.splitlines()
         starts = [number for number, line in enumerate(lines) if re.match(r"---(\s|$)", line)]
         bounds = [0, *(number + 1 for number in starts), len(lines) + 1]
@@ -123,12 +126,12 @@ class Source:
                 yield replace(self, text="\n" * start + text)
 
     def yaml(self, repeated: list[tuple[str, int]] | None = None) -> Document:
-        """Return what it holds as YAML, ignoring tags. Raises ConfigError. repeated: see ``parse_yaml``."""
+        """Parse the text as YAML, ignoring tags. Raises ConfigError. See ``parse_yaml`` for ``repeated``."""
         return parse_document(self.text, file=self.file, parser=lambda text: tolerant_yaml(text, repeated))
 
 
 def merged(value: JsonValue) -> JsonValue:
-    """Return a value in which YAML's merge keys (``<<: *anchor``) were followed. Source: yaml.org/type/merge.html."""
+    """Return the value with its YAML merge keys (``<<: *anchor``) resolved. Source: yaml.org/type/merge.html."""
     if isinstance(value, list):
         return [merged(item) for item in value]
     if not isinstance(value, dict):
@@ -142,18 +145,18 @@ def merged(value: JsonValue) -> JsonValue:
 
 
 def is_secret(key: str) -> bool:
-    """Return whether a key names a password or something as secret."""
+    """Return whether a key's name suggests that it holds a password or another secret."""
     return _SECRET_KEY.search(key) is not None or bool(secrets_in("value", key))
 
 
 def without_secrets(text: str) -> str:
-    """Return a text in which what looks like a password is ``…``."""
+    """Replace everything that looks like a password with ``…``."""
     text = redacted_value(text).replace(HIDDEN, "…")
     return _SECRET_WORD.sub(lambda match: (match["key"] or match["scheme"]) + "…", text)
 
 
 def shown(value: object) -> str:
-    """Return a value as a note shows it: short, on a line, without passwords."""
+    """Format a value for a note: truncated, on one line and with passwords redacted."""
     if isinstance(value, bool):
         return "on" if value else "off"
     text = without_secrets(" ".join(str(value).split()))

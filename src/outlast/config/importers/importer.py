@@ -1,4 +1,4 @@
-"""An importer: the reader of one kind of configuration file."""
+"""The protocols that importers implement. An importer reads one format of configuration file."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ class Importer(Protocol):
 
     @property
     def name(self) -> str:
-        """Its name for ``--format``."""
+        """The importer's name for ``--format``."""
         ...
 
     @property
     def rank(self) -> int:
-        """Importers of a lower rank are tried and read first, because they name the nodes best."""
+        """The importer's order. Lower ranks are tried and read first, because they provide the best node names."""
         ...
 
     def fits(self, source: Source) -> bool:
@@ -33,10 +33,14 @@ class Importer(Protocol):
 
 @runtime_checkable
 class ReadsNodes(Protocol):
-    """An importer that a Compose project's reader asks for the configuration which one container gets."""
+    """An importer that the Compose importer can call to read the configuration of a single container."""
 
     def read_node(self, document: Document, file: str, draft: Any, node: Any) -> None:
-        """Like ``read``. node: the draft's node that the document belongs to, or None if that is not known."""
+        """Read a parsed document into the draft, as ``read`` does.
+
+        Args:
+            node: The node in the draft that the document belongs to, or None if that is unknown.
+        """
         ...
 
 

@@ -1,4 +1,4 @@
-"""The kinds of files that can be read, and which a file is."""
+"""The registry of importers, and the detection of a file's format."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.errors import ConfigError
 from outlast.registry import Registry
 
 IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
-"""The readers that plugins offer, by name."""
+"""The importers that plugins provide, by name."""
 
 _WORKLOAD: Final = re.compile(r"""^[ \t-]*kind:[ \t]*["']?(StatefulSet|Deployment|DaemonSet|Pod)\b""", re.M)
 _KIND: Final = re.compile(r"""^kind:[ \t]*["']?(\w{1,63})""", re.M)
@@ -33,11 +33,15 @@ def by_rank() -> list[Importer]:
 
 
 def importer_of(source: Source, format_: str | None) -> Importer:
-    """Return a file's importer. format_: the kind that the user named. Raises ConfigError for an unknown kind."""
+    """Return the importer for a file. Raises ConfigError if the format is unknown.
+
+    Args:
+        format_: The format that the user specified, or None to detect it.
+    """
     if format_ is not None:
         return IMPORTERS[format_]
     kinds = _KIND.findall(source.text) if re.search(r"^apiVersion:", source.text, re.M) else []
-    # A manifest is not of the kind of the files that it embeds.
+    # Remove a manifest's block scalars, so that it is not mistaken for one of the files that it embeds.
     outer = replace(source, text=_BLOCK_TEXT.sub(r"\1\2", source.text)) if kinds else source
     importer = next((candidate for candidate in by_rank() if _fits(candidate, outer)), None)
     if importer is None:
@@ -60,7 +64,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
             )
         if source.file.endswith((".yaml", ".yml")):
             for part in source.documents():
-                part.yaml()  # a syntax error may be why no importer knows the file
+                part.yaml()  # raises a syntax error, which may be why no importer matched
             if "values" in source.name:
                 raise At(source.file, None, "").error(
                     "these values belong to a Helm chart that Outlast does not recognise",

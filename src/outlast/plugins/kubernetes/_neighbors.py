@@ -36,7 +36,10 @@ async def check_neighbors(
 
 
 async def _databases(kubectl: Kubectl, machine: str, own_uids: Collection[str]) -> dict[str, str]:
-    """Describe each by NAMESPACE/NAME. A standby counts too: it may be promoted, or have to restart on this node."""
+    """Return a description of each other database on the node, by NAMESPACE/NAME.
+
+    Standbys count too, because one may be promoted or may have to restart on this node.
+    """
     by_namespace: dict[str, list[Pod]] = defaultdict(list)
     for pod in await _lasting_pods(
         kubectl, "", "--all-namespaces", f"--field-selector=spec.nodeName={machine}"
