@@ -1,7 +1,7 @@
-"""Makes the built-in partition of the primary last until CloudNativePG can have failed over.
+"""Lengthens the built-in primary-partition drill so that CloudNativePG has time to fail over.
 
-The operator still reaches the isolated pod, and its readiness probe passes. Nothing happens until the liveness probe
-has failed. The kubelet then starts a smart shutdown, which waits for the open sessions.
+The operator can still reach the isolated pod, and the pod's readiness probe passes. Nothing happens until the
+liveness probe fails. The kubelet then starts a smart shutdown, which waits for the open sessions.
 """
 
 from __future__ import annotations

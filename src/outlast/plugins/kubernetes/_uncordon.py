@@ -1,4 +1,7 @@
-"""The janitor's command for a cordon. One call of kubectl cannot check who owns the cordon before it lifts it."""
+"""The command that the janitor runs to lift a cordon.
+
+It is a script because a single kubectl call cannot check who owns the cordon before lifting it.
+"""
 
 from __future__ import annotations
 

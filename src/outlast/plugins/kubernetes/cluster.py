@@ -51,7 +51,7 @@ DEADLINE_MARGIN_S: Final = 3600
 
 
 class KubernetesCluster(AttachedCluster):
-    """Reaches its pods through the relay, and injects the faults of ``fault_table``."""
+    """An attached cluster that reaches its pods through the relay and injects the faults in ``fault_table``."""
 
     attached: KubernetesSpec
     pins_sessions = True
@@ -84,29 +84,29 @@ class KubernetesCluster(AttachedCluster):
 
     @cached_property
     def ephemeral(self) -> EphemeralAgents:
-        """The agents in its pods' ephemeral containers; a reservation ends them."""
+        """The agents in the pods' ephemeral containers. They are stopped when the reservation ends."""
         return EphemeralAgents(self)
 
     async def pods(self) -> dict[str, Pod]:
-        """Return the pods that exist now, by the names of their nodes. Cheap enough to poll. Raises KubectlError."""
+        """Return the current pods by Outlast node name. This is cheap enough to poll. Raises KubectlError."""
         pods = await self.link.pods()
         return {node.name: pods[node.host] for node in self.attached.nodes if node.host in pods}
 
     async def move_relay_from(self, machines: Collection[str]) -> None:
-        """Make sure that the relay runs on none of these Kubernetes nodes. Call it when a fault is prepared.
+        """Move the relay off these Kubernetes nodes. Call this while a fault is being prepared.
 
-        If it has to move, clients reconnect once. Raises UnavailableError when no other node can run it.
+        If the relay has to move, clients reconnect once. Raises UnavailableError if no other node can run it.
         """
         await self.link.open(self._needs)
         await self.link.move_from(machines)
 
     async def relay_plan(self) -> RelayPlan:
-        """Return how the relay was started, for other containers that need Python. Raises UnavailableError."""
+        """Return the relay's plan, whose image other containers can use for Python. Raises UnavailableError."""
         await self.link.open(self._needs)
         return await self.link.relay_plan()
 
     async def make_way(self, targets: Sequence[str]) -> None:
-        """Move the relay off the Kubernetes nodes of some pods, unless all pods share those nodes."""
+        """Move the relay off the Kubernetes nodes of the targets, unless all database pods run on those nodes."""
         pods = await self.pods()
         machines = {pods[target].node for target in targets if target in pods}
         if {pod.node for pod in pods.values()} - {"", *machines}:
@@ -118,11 +118,11 @@ class KubernetesCluster(AttachedCluster):
                 )
 
     def own_fault(self, kind: Fault) -> Fault | None:
-        """Return what injects a fault into pods."""
+        """Return the Kubernetes implementation of a fault, or None if it has none."""
         return resolve_name(FAULTS[kind.name])(kind, self) if kind.name in FAULTS else None
 
     def reached(self) -> KubernetesSpec:
-        """Return the cluster with the loopback ports that lead to it, and with the Secret's password file."""
+        """Return the spec with the relay's loopback ports as addresses, and with the Secret's password file."""
         return self._reached
 
     async def reach(self) -> None:
@@ -134,17 +134,17 @@ class KubernetesCluster(AttachedCluster):
                 raise
 
     def route_trouble(self, since_ns: int) -> str:
-        """Return how the relay has failed since a monotonic time, or that pods have changed their names."""
+        """Describe a relay failure since the monotonic time ``since_ns``, or a change of pod names, or return ""."""
         if renamed := self._renamed(self.link.watch.pods):
             return f"{renamed.message}, so this run cannot continue; {renamed.hint}"
         return self.link.trouble(since_ns)
 
     def lost_route(self) -> str:
-        """Return why no relay has started for a long time, or ""."""
+        """Return why the relay has been failing to start for a long time, or ""."""
         return self.link.lasting_failure
 
     async def look(self) -> tuple[ServerSighting, ...]:
-        """Return what every server shows now, with its address in the pod network."""
+        """Sample the state of every server. Each result has the server's address in the pod network."""
         seen = await super().look()
         if not self._has_warned and (renamed := self._renamed(self.link.watch.pods)):
             self._has_warned = True
@@ -152,7 +152,7 @@ class KubernetesCluster(AttachedCluster):
         return tuple(map(self._in_pod_network, seen))
 
     async def view(self) -> ClusterView:
-        """Return what it shows now. If it is not healthy, that includes why pods do not run."""
+        """Return the cluster's current state. If it is unhealthy, this includes why any pods are not running."""
         view = await super().view()
         reasons = [reason for node in self.attached.nodes if (reason := self._not_running(node.host))]
         return (
@@ -163,7 +163,7 @@ class KubernetesCluster(AttachedCluster):
 
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
-        """Reserve it for a with block. The relay is removed last."""
+        """Reserve the cluster for the duration of a with block. The relay is removed last."""
         await self.check_access()
         async with self.link.held(self._needs), super().reserve(faults=faults):
             names, known = set(await self.link.pods()), {node.host for node in self.attached.nodes}
@@ -178,21 +178,24 @@ class KubernetesCluster(AttachedCluster):
                 await asyncio.shield(self.ephemeral.close())
 
     async def check_access(self) -> None:
-        """Ask what RBAC denies. Raises UnavailableError if Kubernetes cannot be asked, or no relay could be used."""
+        """Record which actions RBAC denies.
+
+        Raises UnavailableError if the check itself fails, or if the permissions for the relay are missing.
+        """
         await self.link.check_server()
         self.denials = await rbac.denials(self.kubectl, self.section)
         if denial := self.denials.get(rbac.CONNECT):
             raise UnavailableError(denial.reason, hint=denial.remedy)
 
     def denied(self, action: str) -> str | None:
-        """Return which verbs of a fault RBAC denies, once ``check_access`` has asked."""
+        """Return why RBAC denies an action, or None. The result is valid only after ``check_access`` has run."""
         if action == "net_partition" and USES[action] in self.ephemeral.refusals:
-            return None  # it tries a NetworkPolicy, and reports both reasons if that fails
+            return None  # the fault falls back to a NetworkPolicy, and reports both reasons if that fails
         denial = self.denials.get(action)
         return f"{denial.reason} ({denial.remedy})" if denial else None
 
     async def examine(self) -> list[Diagnosis]:
-        """Return what doctor finds, and which actions are possible."""
+        """Run the checks of ``outlast doctor``, including which actions are possible."""
         return list(await self._examine(self))
 
     def log_files(self, node: str) -> Mapping[str, Path]:
@@ -200,24 +203,24 @@ class KubernetesCluster(AttachedCluster):
         return watch.log_files(node) if (watch := WATCHES.get(self.lab.folder)) else {}
 
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
-        """Return the Events of its pods since a monotonic time, and notes for the report."""
+        """Return the pods' Events since the monotonic time ``since_ns``, with notes for the report."""
         return await watch.collect(since_ns) if (watch := WATCHES.get(self.lab.folder)) else CollectedLogs()
 
     def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Have the load's schema dropped if this process dies within a with block."""
+        """Return a context manager that has the janitor drop the workload's schema if this process dies."""
         from outlast.plugins.kubernetes.schema_janitor import schema_guarded
 
         return schema_guarded(self)
 
     async def remove_leftovers(self) -> list[str]:
-        """Remove the cordons and pods that a dead Outlast left, and name them."""
+        """Remove the cordons and pods that a dead Outlast process left behind, and return their descriptions."""
         from outlast.plugins.kubernetes.leftovers import remove_leftovers
 
         await self.reach()
         return await remove_leftovers(self.kubectl)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill within ``limits``, and within the relay's deadline."""
+        """Fit the drill to ``limits`` and to the operator. Reject it if it would outlast the relay's deadline."""
         if self.section.operator == "cloudnative-pg":
             from outlast.plugins.kubernetes._partition_length import lengthened
 
@@ -230,7 +233,7 @@ class KubernetesCluster(AttachedCluster):
         return super().restrict(drill)
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
-        """Create the load's schema. First move the relay away from the primary, while no client would notice."""
+        """Create the workload's schema, after moving the relay off the primary's node while no client uses it."""
         if not self.has_schema:
             if renamed := self._renamed(await self.link.pods()):
                 raise renamed
@@ -239,7 +242,7 @@ class KubernetesCluster(AttachedCluster):
         await super().prepare_load(workloads)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Return a worker's settings with the Secret's password file, and with the names behind pods' addresses."""
+        """Add the Secret's password file and the map from pod addresses to node names to a worker's settings."""
         watch = WATCHES.get(self.lab.folder)
         return replace(
             super().confine(config),
@@ -281,7 +284,7 @@ class KubernetesCluster(AttachedCluster):
         return replace(
             attached,
             nodes=tuple(map(relayed, attached.nodes)),
-            kubernetes=replace(self.section, secret=""),  # the password file stands for it
+            kubernetes=replace(self.section, secret=""),  # replaced by the password file
             clients=f"host={LOOPBACK} port={port(self._service)}" if self._service else attached.clients,
             connection={
                 **attached.connection,
@@ -307,7 +310,7 @@ class KubernetesCluster(AttachedCluster):
         pod, error = watch.pods.get(node.host), seen.error.rpartition(f"port {seen.port} failed: ")[2]
         if error and (reason := self._not_running(node.host)):
             error = reason
-        elif "closed the connection unexpectedly" in error:  # how the relay passes on a refusal or a timeout
+        elif "closed the connection unexpectedly" in error:  # the relay closes on a refusal or a timeout
             error = (
                 "the relay pod cannot connect to it: the server is down, or a NetworkPolicy blocks the relay"
             )
@@ -315,7 +318,7 @@ class KubernetesCluster(AttachedCluster):
 
 
 class ManagedKubernetesCluster(KubernetesCluster, ManagedCluster):
-    """One whose primary Outlast can have moved."""
+    """A Kubernetes cluster whose manager or operator Outlast can ask for a switchover."""
 
 
 def _server(node: AttachedNode) -> Destination:

@@ -1,7 +1,8 @@
-"""Cordons a Kubernetes node so that any Outlast can undo that, and none undoes a cordon of somebody else.
+"""Cordons Kubernetes nodes. Any Outlast process can lift such a cordon, but never one that someone else made.
 
-One patch makes the node unschedulable and marks it; one patch, conditional on its owner, takes both away. While the
-cordon is held its heartbeat changes, by which another machine tells it from one that a dead Outlast left.
+One patch makes the node unschedulable and marks it as Outlast's. Another patch, which checks the owner, removes
+both the cordon and the mark. While a cordon is held, its heartbeat annotation keeps changing, so that another
+machine can distinguish it from one that a dead Outlast process left behind.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 
 LABEL: Final = "outlast-cordon"
-"""On a node that Outlast has cordoned. Its value is the namespace of the database."""
+"""The label on a node that Outlast has cordoned. Its value is the namespace of the database."""
 MARK: Final = "outlast-cordon-id"
 HEARTBEAT: Final = "outlast-cordon-heartbeat"
 HEARTBEAT_S: Final = 5.0
@@ -29,7 +30,7 @@ ATTEMPTS: Final = 5
 FIELD_MANAGER: Final = "outlast"
 
 _HELD: Final[dict[str, tuple[janitor.Undo, asyncio.Task[None]]]] = {}
-"""By mark, the cordons of this process."""
+"""The undo command and the heartbeat task of each cordon that this process holds, by mark."""
 
 
 def new_mark() -> str:
@@ -68,7 +69,7 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
         if node["spec"].get("unschedulable"):
             return
         metadata = {
-            "resourceVersion": node["metadata"]["resourceVersion"],  # nobody has cordoned it meanwhile
+            "resourceVersion": node["metadata"]["resourceVersion"],  # fails after a concurrent cordon
             "labels": {LABEL: kubectl.namespace},
             "annotations": {MARK: mark, HEARTBEAT: "0"},
         }
@@ -100,9 +101,9 @@ async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
 
 
 async def uncordon_abandoned(kubectl: Kubectl) -> list[str]:
-    """Undo the cordons that a dead Outlast made for this namespace, and return their nodes.
+    """Lift the cordons that dead Outlast processes left for this namespace, and return the nodes' names.
 
-    Raises HostError if one is still in use, and KubectlError.
+    Raises HostError if a cordon is still in use, and KubectlError if a request fails.
     """
     nodes = await _marked(kubectl)
     beats = {_annotation(node, MARK): _annotation(node, HEARTBEAT) for node in nodes}
@@ -122,12 +123,12 @@ async def _beat(kubectl: Kubectl, machine: str, mark: str) -> None:
     while True:
         await asyncio.sleep(HEARTBEAT_S)
         beat = {"op": "add", "path": f"/metadata/annotations/{HEARTBEAT}", "value": str(now_ns())}
-        with contextlib.suppress(KubectlError):  # the node is not marked, or the next beat gets through
+        with contextlib.suppress(KubectlError):  # the node is not marked, or the next beat retries
             await kubectl.run(*_patching(machine, [_has(mark), beat], "json"))
 
 
 async def _with_mark(kubectl: Kubectl, machine: str, mark: str) -> dict[str, Any] | None:
-    """Return a node if it has this mark. An autoscaler may have removed the node."""
+    """Return the node if it has this mark, otherwise None. An autoscaler may have removed the node."""
     try:
         node = await kubectl.raw("get", f"/api/v1/nodes/{machine}")
     except KubectlError as error:
@@ -146,7 +147,7 @@ def _annotation(node: Mapping[str, Any], key: str) -> str:
 
 
 def _is_by_outlast(node: Mapping[str, Any]) -> bool:
-    """Return False if somebody has lifted Outlast's cordon and then made their own."""
+    """Return whether the cordon is still Outlast's. Someone else may have lifted it and cordoned the node again."""
     return not any(
         entry["manager"] != FIELD_MANAGER and "f:unschedulable" in entry.get("fieldsV1", {}).get("f:spec", {})
         for entry in node["metadata"].get("managedFields", ())

@@ -15,7 +15,7 @@ from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFai
 from outlast.plugins.kubernetes.pod import Pod
 
 DCS: Final = "dcs"
-"""In a rule between names: the API server, or all members of an external DCS."""
+"""The DCS in a rule that uses names. It means the API server, or all members of an external DCS."""
 API_SERVER: Final = "the API server"
 
 Server = tuple[str, int]
@@ -24,7 +24,12 @@ Server = tuple[str, int]
 
 @dataclass(frozen=True, slots=True)
 class PodLink:
-    """One direction to be cut. rule: between addresses. server: what a probe connects to at the peer, if anything."""
+    """One direction of traffic to block between a pod and a peer.
+
+    Attributes:
+        rule: The firewall rule, with addresses instead of names.
+        server: The peer's address and port for a probe, or None if the link cannot be probed.
+    """
 
     peer: str
     rule: Rule
@@ -33,13 +38,14 @@ class PodLink:
 
 @dataclass(frozen=True, slots=True)
 class PodPeers:
-    """What does not change during a fault.
+    """The addresses and ports that stay constant during a fault.
 
     Attributes:
         ports: PostgreSQL's port in each node's pod.
-        services: The namespace's Services. In the pod, packets to one still have its address, not a peer's.
-        primary_service: The name of the one that leads to the primary, which may have no selector.
-        dcs_name: What to call the DCS.
+        services: The namespace's Services. Inside the pod, a packet to a Service still has the Service's
+            address, not a peer's.
+        primary_service: The name of the Service that routes to the primary. It may have no selector.
+        dcs_name: The name of the DCS in messages.
     """
 
     ports: Mapping[str, int]
@@ -49,15 +55,17 @@ class PodPeers:
     dcs_name: str = API_SERVER
 
     def dcs_peer(self, address: str, port: int) -> str:
-        """Return the name of one way to the DCS."""
+        """Return the name of one DCS endpoint."""
         return f"{self.dcs_name} at {address}:{port}"
 
     def links(
         self, rules: Sequence[Rule], target: str, pods: Mapping[str, Pod], *, usual_ports: bool
     ) -> list[PodLink]:
-        """Return rules between names as the target's links now.
+        """Resolve rules that use node names into the target's links, with the pods' current addresses.
 
-        usual_ports: the rules' ports stand for those of this cluster, and were not stated by the user.
+        Args:
+            usual_ports: The rules' ports are defaults, not the user's choice, so this cluster's actual ports
+                replace them.
         """
         links = []
         for rule in rules:
@@ -73,12 +81,12 @@ class PodPeers:
     def _ends(
         self, rule: Rule, peers: list[str], target: str, pods: Mapping[str, Pod], usual_ports: bool
     ) -> Iterator[tuple[str, str, int, tuple[int, ...]]]:
-        """Yield each far end: its name, address and server's port, and the ports to cut, or none for all."""
+        """Yield (name, address, server port, ports to block) for each remote end. No ports means all ports."""
         ports = tuple(sorted(set(self.ports.values()))) if rule.ports and usual_ports else rule.ports
         nodes = [peer for peer in peers if peer in pods and pods[peer].address]
         for node in nodes:
             yield node, pods[node].address, self.ports[node], ports
-        # Its port alone: an API server may have the address from which the kubelet probes.
+        # Block only the DCS's port, because the kubelet's probes may come from the API server's address.
         for address, port in self.dcs if DCS in peers else ():
             if usual_ports or not ports or port in ports:
                 yield self.dcs_peer(address, port), address, port, (port,)
@@ -96,7 +104,6 @@ class PodPeers:
 
 
 def is_ipv4(address: str) -> bool:
-    """Return whether a text is an IPv4 address."""
     with contextlib.suppress(ValueError):
         return ipaddress.ip_address(address).version == 4
     return False
@@ -105,8 +112,8 @@ def is_ipv4(address: str) -> bool:
 async def api_endpoints(kubectl: Kubectl) -> list[Server]:
     """Return the API server's endpoints, which Patroni may use instead of its Service. Raises UnavailableError.
 
-    A role for one namespace may not list them. Discovery then shows one of them, and since there may be others,
-    ``ANY_SERVER`` with its port is added.
+    A role that is limited to one namespace may be unable to read them. The API's discovery document then
+    provides one endpoint. Because there may be others, ``ANY_SERVER`` is added with the same port.
     """
     try:
         listed = await kubectl.raw(

@@ -1,4 +1,4 @@
-"""``outlast doctor --lab`` in Kubernetes: the way in, the pods, the servers, and which actions are possible."""
+"""``outlast doctor --lab`` for Kubernetes: checks access, the pods, the servers, and which actions are possible."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _NOT_PRIVILEGED: Final = "the namespace's Pod Security level is not privileged"
 
 
 async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
-    """Return what was found. Apart from the relay's pod, nothing is created or changed."""
+    """Run the checks and return the diagnoses. Apart from the relay pod, nothing is created or changed."""
     section = cluster.section
     try:
         await cluster.check_access()
@@ -81,7 +81,11 @@ def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis
 async def _actions(
     cluster: KubernetesCluster, pods: Mapping[str, Pod], *, is_surveyed: bool
 ) -> list[Diagnosis]:
-    """Return for each action whether it is possible and allowed. is_surveyed: containers were tried in a dry run."""
+    """Report for each action whether it is possible and allowed.
+
+    Args:
+        is_surveyed: Whether ephemeral containers were tested in a dry run.
+    """
     attached, containers = cluster.attached, cluster.denials.get(rbac.CONTAINERS)
     is_restricted = bool(containers and pods) and await _is_restricted(cluster, next(iter(pods.values())))
     denied, found = containers.reason if containers else None, []
@@ -118,7 +122,7 @@ async def _actions(
 def _action(
     cluster: KubernetesCluster, name: str, reason: str | None = None, remedy: str | None = None
 ) -> Diagnosis:
-    """An action that is not possible is a problem only if the user has allowed it, and so means to use it."""
+    """Diagnose one action. An impossible action is a problem only if the user allowed it and so intends to use it."""
     grant, check = (name, name) if name in GRANTS else (f"faults={name}", f"fault {name}")
     is_allowed = grant in cluster.attached.allow
     if reason and is_allowed:
@@ -131,9 +135,10 @@ def _action(
 
 
 async def _is_restricted(cluster: KubernetesCluster, pod: Pod) -> bool:
-    """Return whether Pod Security would refuse the ephemeral container to a user who may not even try to add one.
+    """Return whether Pod Security would reject the ephemeral container.
 
-    The namespace's labels would not show a cluster-wide default, so this is a dry run of a pod with that container.
+    This is for a user whom RBAC does not even permit to try adding one. It creates a pod with that container in
+    a dry run, because the namespace's labels would not reveal a cluster-wide default.
     """
     database = pod.container(cluster.section.container)
     container = container_document(ContainerUse.NETWORK, database["image"], cluster.attached.python, database)

@@ -1,7 +1,8 @@
-"""Carried agents in ephemeral containers of the database pods.
+"""Runs Outlast's remote agents in ephemeral containers of the database pods.
 
-A pod gets up to two containers, each with the least that it needs. The one for the network does not join the database's
-process namespace, so a partition outlasts a restart of the database's container.
+A pod gets up to two containers, one for network faults and one for process faults, each with only the
+privileges that it needs. The network container does not join the database's process namespace, so a partition
+survives a restart of the database container.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from outlast.plugins.kubernetes.spec import KubernetesSection
 
 IDLE_S: Final = 300
-"""How long a container outlives its last agent, for the next run to use."""
+"""How long a container keeps running after its last agent exits, so that the next run can reuse it."""
 START_TIMEOUT_S: Final = 60.0
 POLL_S: Final = 0.2
 _HOPELESS: Final = frozenset(
@@ -58,12 +59,12 @@ class ContainerUse(StrEnum):
 
     @property
     def capabilities(self) -> list[str]:
-        """The Linux capabilities that it needs."""
+        """The Linux capabilities that the container needs."""
         return ["NET_ADMIN"] if self is ContainerUse.NETWORK else ["KILL", "SYS_PTRACE"]
 
     @property
     def journal_folder(self) -> str:
-        """Where its agents keep their journals. A pod's /dev/shm outlives its containers."""
+        """The directory for the agents' undo journals. A pod's /dev/shm outlives its containers."""
         return f"/dev/shm/outlast-{self}"
 
 
@@ -76,7 +77,7 @@ USES: Final = {
 
 
 class DatabasePods(Protocol):
-    """What the agents need of a ``KubernetesCluster``."""
+    """The part of ``KubernetesCluster`` that the agents use."""
 
     kubectl: Kubectl
     section: KubernetesSection
@@ -92,13 +93,13 @@ class DatabasePods(Protocol):
 
 @dataclass(slots=True)
 class HeldFault:
-    """A fault in force in one pod.
+    """A fault that is active in one pod.
 
     Attributes:
-        pod: As it was at the injection.
-        keys: Of the agent's journals.
-        before: What the proof compares with.
-        upkeep: What keeps the fault up to date.
+        pod: The pod's state at the time of the injection.
+        keys: The keys of the agent's undo journals for this fault.
+        before: The baseline against which the fault's effect is verified.
+        upkeep: The task that keeps the fault up to date, for example when a peer's address changes.
     """
 
     pod: Pod
@@ -108,22 +109,23 @@ class HeldFault:
     upkeep: asyncio.Task[None] | None = None
 
     async def do(self, action: MachineAction) -> None:
-        """Have the agent take an action's steps."""
+        """Have the agent run an action's steps, and record the key with which to undo them."""
         self.keys.append(key := f"{action.key}-{len(self.keys)}")
         await self.agent.ask("do", key=key, steps=action.steps, undo=action.undo)
 
 
 class EphemeralAgents:
-    """The agents of one command, and what its faults share.
+    """The agents of one Outlast command, and the state that its faults share.
 
     Attributes:
-        refusals: Why Kubernetes does not accept a container, once ``survey`` has asked.
-        held: The faults in force, by the keys of their actions.
-        peers: The addresses that partitions cut, once one has looked them up.
-        knows_api_service: Whether they include the API server's Service, which only a container can tell.
+        refusals: Why Kubernetes rejects each kind of container. ``survey`` fills it in.
+        held: The active faults, by the keys of their actions.
+        peers: The addresses that partitions block, or None until the first partition looks them up.
+        knows_api_service: Whether ``peers`` includes the API server's Service, whose address is read from
+            inside a container.
         knows_streaming: Whether standbys were seen to stream from the pods' own addresses.
-        policies: For partitions where the container is refused.
-        clean_up: What ``close`` undoes besides.
+        policies: The state of NetworkPolicy partitions, which are used if the container is rejected.
+        clean_up: Additional cleanup that ``close`` runs.
     """
 
     def __init__(self, cluster: DatabasePods) -> None:
@@ -139,7 +141,10 @@ class EphemeralAgents:
         self.clean_up = contextlib.AsyncExitStack()
 
     async def survey(self, *uses: ContainerUse) -> None:
-        """Find out once whether containers are accepted, by a dry run on the server. Raises KubectlError."""
+        """Check with a server-side dry run whether each kind of container is accepted.
+
+        Each kind is checked only once. Raises KubectlError.
+        """
         if not (new := set(uses) - self._surveyed):
             return
         pod = next((pod for pod in (await self._cluster.pods()).values() if not pod.terminating), None)
@@ -171,7 +176,7 @@ class EphemeralAgents:
             return self._agents[key]
 
     async def close(self) -> None:
-        """End all agents; each undoes what is still in force."""
+        """Stop all agents. Each one undoes the faults that are still active."""
         for held in self.held.values():
             if held.upkeep is not None:
                 held.upkeep.cancel()
@@ -189,7 +194,7 @@ class EphemeralAgents:
             try:
                 return await self._enter(pod, running, use)
             except HostError:
-                # It may have ended just now. Any other cause would hit a new container too.
+                # The container may have just exited. Any other cause would affect a new container too.
                 current = Pod.of(await self._cluster.kubectl.get("pod", pod.name))
                 if _running(current, use) == running:
                     raise
@@ -248,7 +253,7 @@ class ContainerRefusedError(UnavailableError):
 def container_document(
     use: ContainerUse, image: str, python: str, database: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Return the spec of a new container. database: the spec of PostgreSQL's."""
+    """Return the spec of a new ephemeral container. ``database`` is the spec of the PostgreSQL container."""
     lent = database.get("env", ()) if image == database["image"] else ()
     program = [python, "-I", "-S", "-B", "-c", inspect.getsource(keeper)]
     return {
@@ -286,6 +291,6 @@ def _states(pod: Pod) -> dict[str, Mapping[str, Any]]:
 
 
 def _running(pod: Pod, use: ContainerUse) -> str:
-    """Return the name of a running container of Outlast's, or ""."""
+    """Return the name of Outlast's running container for this use, or ""."""
     ours = (name for name, state in _states(pod).items() if "running" in state)
     return next((name for name in ours if name.startswith(f"outlast-{use}-")), "")

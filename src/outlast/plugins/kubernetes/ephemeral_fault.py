@@ -1,4 +1,4 @@
-"""What the faults share that an agent in an ephemeral container injects."""
+"""The base class of faults that an agent in an ephemeral container injects."""
 
 from __future__ import annotations
 
@@ -26,7 +26,11 @@ STATUS_LAG_S: Final = 4.0
 
 
 class EphemeralFault(Fault):
-    """Plans from the API alone, so that a dry run adds no container. Only the process that injected it must heal it."""
+    """A fault that an agent injects from an ephemeral container.
+
+    Planning uses only the Kubernetes API, so a dry run adds no container. Only the process that injected the
+    fault has to heal it.
+    """
 
     def __init__(self, kind: Fault, cluster: KubernetesCluster) -> None:
         self.name, self.lasts, self.use = kind.name, kind.lasts, USES[kind.name]
@@ -35,21 +39,21 @@ class EphemeralFault(Fault):
 
     @abstractmethod
     async def plan(self, target: str, injection: Injection) -> MachineAction:
-        """Return what is to be done in one pod. Changes nothing."""
+        """Return the action to perform in one pod, without changing anything."""
 
     @abstractmethod
     async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
-        """Note what the proof needs, and take the action."""
+        """Record the baseline that ``prove`` needs, and perform the action."""
 
     @abstractmethod
     async def prove(self, held: HeldFault) -> Effect:
-        """Return whether it is in effect in one pod."""
+        """Verify that the fault is in effect in one pod."""
 
     async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
-        """Raise UnavailableError if it could not take effect in a pod."""
+        """Raise UnavailableError if the fault cannot take effect in this pod."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why Kubernetes refuses the container."""
+        """Return why Kubernetes rejects the ephemeral container, or None."""
         return self.agents.refusals.get(self.use)
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
@@ -67,8 +71,8 @@ class EphemeralFault(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Decide on every step."""
-        await self.agents.survey(self.use)  # a dry run has not asked yet
+        """Plan the steps for every target."""
+        await self.agents.survey(self.use)  # in a dry run, this has not been checked yet
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         actions = [await self.plan(target, Injection(self.name, targets, params)) for target in targets]
@@ -77,7 +81,7 @@ class EphemeralFault(Fault):
         return Injection(self.name, targets, params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Have each pod's agent take its steps."""
+        """Have each target pod's agent run its steps."""
         for action in actions_of(injection):
             pod = await self.running_pod(action.machine)
             held = self._held[action.key] = HeldFault(pod, await self.agents.agent(pod, self.use))
@@ -85,13 +89,17 @@ class EphemeralFault(Fault):
             await self.inject(held, action, injection)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Return whether it is in effect in every pod."""
+        """Verify that the fault is in effect in every target pod."""
         effects = [await self.prove(held) for held in self.held(injection)]
         missed = next((effect for effect in effects if not effect.bit), None)
         return missed or Effect(bool(effects), "; ".join(effect.words for effect in effects))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """It ends with its pod or container, and leaks if the agent is lost for another reason."""
+        """Return how the fault has ended, or None if it is still active.
+
+        It counts as recovered if its pod or container is gone, and as leaked if the agent was lost for another
+        reason.
+        """
         (held,) = self.held(injection)
         if held.agent.is_connected:
             return await self.end_of(held)
@@ -100,7 +108,7 @@ class EphemeralFault(Fault):
         return End(Ending.LEAKED, f"the connection to the agent in {held.pod.name} was lost")
 
     async def end_of(self, held: HeldFault) -> End | None:
-        """Return how it has ended in a pod whose agent answers, or None."""
+        """Return how the fault has ended in a pod whose agent is still connected, or None if it is still active."""
         effect = await self.prove(held)
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
@@ -111,7 +119,7 @@ class EphemeralFault(Fault):
             raise failure
 
     def held(self, injection: Injection) -> list[HeldFault]:
-        """Return what is in force on an injection's targets."""
+        """Return the active faults on an injection's targets."""
         actions = (action for action in actions_of(injection) if action.machine in injection.targets)
         return [self._held[action.key] for action in actions if action.key in self._held]
 
@@ -123,7 +131,10 @@ class EphemeralFault(Fault):
         return pod
 
     async def loss_explained(self, held: HeldFault) -> str:
-        """Return what ended an agent together with what it acted on, or "" if Kubernetes shows no such thing."""
+        """Return why an agent was lost together with its target, or "" if Kubernetes shows no such cause.
+
+        The possible causes are a deleted pod and, for process faults, a database container that exited.
+        """
         deadline = scaled_deadline_ns(STATUS_LAG_S)
         while now_ns() < deadline:
             pod = next((one for one in (await self.cluster.pods()).values() if one.uid == held.pod.uid), None)

@@ -11,11 +11,11 @@ from outlast.plugins.kubernetes.log_text import clean
 from outlast.units import NS_PER_S
 
 _STANDING: Final = frozenset({"DNSConfigForming", "MissingClusterDNS"})
-"""Remarks on a node's configuration, which the kubelet repeats whenever it syncs a pod."""
+"""Warnings about a node's configuration, which the kubelet repeats whenever it syncs a pod. They are ignored."""
 
 
 def time_ns(stamp: str) -> int:
-    """Return a time of Kubernetes in ns since the epoch. Raises ValueError."""
+    """Convert a Kubernetes timestamp to nanoseconds since the epoch. Raises ValueError."""
     return int(datetime.fromisoformat(stamp).timestamp() * NS_PER_S)
 
 
@@ -26,14 +26,15 @@ def events_since(
     ahead_ns: int,
     secrets: Iterable[str] = (),
 ) -> Iterator[Said]:
-    """Yield the Events about some objects.
+    """Yield the Events that concern the given objects.
 
     Args:
-        items: As the API server lists them.
-        names: What to call each object of interest, by ``Kind/name``.
-        since_ns: The earliest monotonic time. An Event that began earlier and recurred has the time of its last repeat.
-        ahead_ns: The cluster's clock minus this machine's monotonic one.
-        secrets: What to hide.
+        items: The Events, as the API server lists them.
+        names: The display name of each object of interest, by ``Kind/name``.
+        since_ns: The earliest monotonic time. An Event that began earlier and then recurred gets the time of
+            its last occurrence.
+        ahead_ns: The cluster's clock minus this machine's monotonic clock.
+        secrets: Strings to redact.
     """
     for item in items:
         about, series = item.get("involvedObject") or {}, item.get("series") or {}
@@ -43,7 +44,7 @@ def events_since(
         first = item.get("firstTimestamp") or item.get("eventTime") or item["metadata"]["creationTimestamp"]
         last = series.get("lastObservedTime") or item.get("lastTimestamp") or first
         first_ns, last_ns = (time_ns(stamp) - ahead_ns for stamp in (first, last))
-        earliest_ns = since_ns - NS_PER_S  # the times are cut to whole seconds
+        earliest_ns = since_ns - NS_PER_S  # timestamps are truncated to seconds
         if last_ns < earliest_ns or item.get("reason") in _STANDING:
             continue
         source = clean(f"{item.get('type') or 'Normal'} {item.get('reason') or ''}")

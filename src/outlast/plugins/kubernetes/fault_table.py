@@ -14,8 +14,8 @@ FAULTS: Final[Mapping[str, str]] = {
     "process_kill": "outlast.plugins.kubernetes.pod_signal:PodSignal",
     "process_pause": "outlast.plugins.kubernetes.pod_signal:PodSignal",
 }
-"""By name, ``module:Class`` of a ``Fault`` that is called with the registry's fault and the ``KubernetesCluster``.
+"""The ``module:name`` of each fault's factory, which takes the registered fault and the ``KubernetesCluster``.
 
-``GuardedFault`` wraps each with the permission, the quorum guard and the identity check. They are named and not
-imported, because reading a cluster's file needs only the names.
+``GuardedFault`` adds the permission check, the quorum guard and the identity check to each fault. The factories
+are not imported here, because reading a cluster file needs only the names of the faults.
 """

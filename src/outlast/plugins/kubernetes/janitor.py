@@ -1,4 +1,4 @@
-"""Has Outlast's changes to Kubernetes undone if Outlast dies, even by SIGKILL to its process group.
+"""Undoes Outlast's changes to Kubernetes if Outlast dies, even from a SIGKILL to its process group.
 
 Register the command that undoes a change before making the change, and dismiss it once the change is undone:
 
@@ -6,8 +6,9 @@ Register the command that undoes a change before making the change, and dismiss 
     ...
     undo.dismiss()
 
-The commands go through a pipe to a detached process (``janitor_process.py``), which runs those that are left when the
-pipe closes. It exists only while a command is registered. If this machine dies too, ``leftovers.py`` finds the changes.
+The commands are sent through a pipe to a detached process (``janitor_process.py``), which runs the remaining
+ones when the pipe closes. That process exists only while a command is registered. If this machine dies too,
+``leftovers.py`` finds the changes later.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from outlast.hosts.state import state_folder
 from outlast.pace import scaled
 
 LOG_NAME: Final = "janitor.log"
-"""In the state directory: what janitors have undone, and what they could not."""
+"""The file in the state directory where janitors log what they undid and what they failed to undo."""
 COMMAND_TIMEOUT_S: Final = 30.0
 START_TIMEOUT_S: Final = 10.0
 
@@ -69,12 +70,12 @@ class _Journal:
                 self._close()
 
     def disown(self) -> None:
-        """Let go in a forked child, whose copy of the pipe would hide the parent's death."""
+        """Close the pipe in a forked child. Its copy would keep the janitor from noticing the parent's death."""
         self._lock, self._commands = threading.Lock(), {}
         self._close()
 
     def _send(self, key: int, command: dict[str, Any] | None) -> bool:
-        """Return False if there is no janitor, or if it was killed."""
+        """Send a command, or None to dismiss one. Return False if there is no janitor or it was killed."""
         if self._pipe is not None:
             with contextlib.suppress(BrokenPipeError), open(self._pipe, "w", closefd=False) as pipe:
                 print(json.dumps([key, command]), file=pipe, flush=True)
@@ -104,16 +105,17 @@ class Undo:
 
 
 def register(what: str, argv: Sequence[str], *, done_if: str = "", timeout_s: float = 0.0) -> Undo:
-    """Have a command run if this process ends before it dismisses the command.
+    """Register a command that runs if this process ends without dismissing it.
 
-    Commands run newest first, in this process's environment and directory. One that fails is retried for ten minutes.
-    Each must be safe to repeat, to run when the change was never made, and to run beside a later Outlast.
+    Commands run newest first, in this process's environment and directory. A failing command is retried for ten
+    minutes. Each command must be safe to repeat, to run when the change was never made, and to run concurrently
+    with a later Outlast process.
 
     Args:
-        what: What the command does, for the log: "uncordon node-2".
-        argv: The command, with the pinned context and namespace. It must hold no secret.
-        done_if: A regular expression. A failure whose output matches it means that nothing is left to undo.
-        timeout_s: Of one attempt; by default 30 s.
+        what: A description for the log, such as "uncordon node-2".
+        argv: The command, with the pinned context and namespace. It must not contain a secret.
+        done_if: A regular expression. A failure whose stderr matches it means that nothing is left to undo.
+        timeout_s: The timeout of one attempt. The default is 30 s.
 
     Raises:
         HostError: The janitor cannot be started, so the change must not be made.
@@ -123,7 +125,7 @@ def register(what: str, argv: Sequence[str], *, done_if: str = "", timeout_s: fl
 
 
 def _start() -> int:
-    """Start a janitor, and return the pipe to it once it has left our session and our tree of processes."""
+    """Start a janitor, and return the pipe to it once it has left this session and this process tree."""
     reading, writing = os.pipe()
     try:
         subprocess.run(

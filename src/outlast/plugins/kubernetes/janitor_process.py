@@ -23,7 +23,10 @@ GIVE_UP_S: Final = 600.0
 RETRY_S: Final = 1.0
 RETRY_MAX_S: Final = 30.0
 IN_FLIGHT_S: Final = 3.0
-"""A kubectl that Outlast started just before it died may still make its change, so the commands run again later."""
+"""The delay before all commands run a second time.
+
+A kubectl that Outlast started just before it died may still make its change after the first run.
+"""
 
 Command = dict[str, Any]
 
@@ -87,6 +90,6 @@ def main(log: Path) -> None:
 
 if __name__ == "__main__":
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda _number, _frame: None)  # what ends Outlast must not end its janitor
+        signal.signal(number, lambda _number, _frame: None)  # survive the signals that end Outlast
     if os.fork() == 0:  # orphaned, so that killing Outlast's descendants misses it
         main(Path(sys.argv[1]))

@@ -21,7 +21,7 @@ def _has_agent(folder: str) -> bool:
 
 
 def _keep(idle_s: float, folder: str, use: str) -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # process 1 would ignore it, and delay a deletion
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # PID 1 ignores it, delaying pod deletion
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     with contextlib.suppress(OSError):
         Path(folder).mkdir(0o700)

@@ -1,4 +1,4 @@
-"""The user's kubectl, always with one context and namespace, and with a bound on every call."""
+"""Runs the user's kubectl with a fixed context and namespace. Every call except a streaming one has a timeout."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ _ADVICE: Final = {
 
 
 class KubectlError(UnavailableError):
-    """A call of kubectl failed. detail: what kubectl printed."""
+    """A kubectl call failed. ``detail`` is kubectl's error output."""
 
     def __init__(
         self, failure: KubectlFailure, message: str, *, detail: str = "", hint: str | None = None
@@ -95,7 +95,10 @@ class KubectlError(UnavailableError):
 
 @dataclass(frozen=True, slots=True)
 class Kubectl:
-    """Calls kubectl. Every coroutine raises KubectlError. An empty context or namespace is the kubeconfig's own."""
+    """Runs kubectl. Every coroutine can raise KubectlError.
+
+    If the context or the namespace is empty, the kubeconfig's default is used.
+    """
 
     context: str
     namespace: str
@@ -106,13 +109,16 @@ class Kubectl:
         return ["kubectl", *(f"--{key}={value}" for key, value in where.items() if value), *arguments]
 
     def exec_argv(self, pod: str, container: str = "") -> list[str]:
-        """Return the prefix that runs a command in a pod, with this process's input."""
+        """Return the argv prefix that runs a command in a pod with stdin attached."""
         return self.argv("exec", "-i", pod, *(["-c", container] if container else []), "--")
 
     async def start(self, *arguments: str, under: Sequence[str] = ()) -> asyncio.subprocess.Process:
-        """Start a call with three pipes, in a session of its own so that Ctrl-C leaves it to the clean-up.
+        """Start kubectl with pipes for stdin, stdout and stderr.
 
-        under: a program that runs the call.
+        It runs in its own session, so that Ctrl-C does not kill it before Outlast has cleaned up.
+
+        Args:
+            under: The argv prefix of a wrapper program that runs kubectl.
         """
         pipe = asyncio.subprocess.PIPE
         starting = asyncio.create_task(
@@ -129,7 +135,8 @@ class Kubectl:
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
-            # asyncio would kill only the first process, and then wait for ever for the pipes that its children hold.
+            # asyncio would kill only the first process, and then wait forever on the pipes that its children
+            # hold.
             with contextlib.suppress(OSError):
                 await stop(await starting)
             raise
@@ -141,7 +148,7 @@ class Kubectl:
             ) from error
 
     async def run(self, *arguments: str, stdin: bytes = b"", timeout_s: float = TIMEOUT_S) -> str:
-        """Return the output of a call. timeout_s: extended on a busy machine."""
+        """Run kubectl and return its output. The timeout is extended on a busy machine."""
         process = await self.start(*arguments)
         try:
             output, errors = await asyncio.wait_for(process.communicate(stdin), scaled(timeout_s))
@@ -155,7 +162,6 @@ class Kubectl:
         return output.decode(errors="replace")
 
     async def get(self, kind: str, name: str) -> dict[str, Any]:
-        """Return an object."""
         if (
             name.startswith("-") or "/" in name
         ):  # some names come from pods' variables, and must not be options
@@ -185,18 +191,18 @@ class Kubectl:
     async def patch(
         self, kind: str, name: str, patch: object, *, how: str = "merge", subresource: str = ""
     ) -> dict[str, Any]:
-        """Patch an object and return it. how: merge, json or strategic."""
+        """Patch an object and return it. ``how`` is the patch type: merge, json or strategic."""
         options = [f"--type={how}", f"--patch={json.dumps(patch)}", "--output=json"]
         return await self._object(
             "patch", kind, name, *options, *([f"--subresource={subresource}"] if subresource else [])
         )
 
     async def delete(self, kind: str, name: str, *options: str) -> None:
-        """Begin to delete an object, if it exists."""
+        """Request an object's deletion without waiting for it. A missing object is not an error."""
         await self.run("delete", kind, name, "--ignore-not-found", "--wait=false", *options)
 
     async def raw(self, verb: str, path: str, body: object = None) -> dict[str, Any]:
-        """Send a request to a path of the API. verb: get, create (POST), replace (PUT) or delete."""
+        """Send a request to an API path. ``verb`` is get, create (POST), replace (PUT) or delete."""
         if body is None:
             return await self._object(verb, f"--raw={path}")
         return await self._object(verb, f"--raw={path}", "--filename=-", stdin=json.dumps(body).encode())
@@ -212,7 +218,7 @@ class Kubectl:
         return "/".join(("/api/v1/namespaces", self.namespace, *parts))
 
     def error(self, arguments: Sequence[str], printed: str) -> KubectlError:
-        """Return the error for a call that printed this."""
+        """Classify kubectl's error output, and return the matching KubectlError."""
         failure = next(
             (failure for failure, sign in _SIGNS if re.search(sign, printed)), KubectlFailure.OTHER
         )
@@ -233,7 +239,7 @@ class Kubectl:
 
 
 async def stop(process: asyncio.subprocess.Process) -> None:
-    """End a call that is still running, together with its credential plugin."""
+    """Kill a kubectl process that is still running, together with its credential plugin."""
     if process.returncode is None:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)

@@ -1,4 +1,4 @@
-"""Finds by their labels, and removes, the cordons and pods of an Outlast that died together with its janitor."""
+"""Removes the cordons and pods that remain after both Outlast and its janitor died. Labels identify them."""
 
 from __future__ import annotations
 
@@ -12,9 +12,12 @@ from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 
 UNUSED_S: Final = 8
-"""How long nothing must run in a pod for it to count as abandoned. An Outlast enters a new pod sooner."""
+"""How long a pod must be idle to count as abandoned. A live Outlast process starts using a new pod sooner."""
 _OWN_NAMES: Final = (f"{RELAY_LABEL}-", "outlast-probe-")
-"""The label alone proves nothing: a user may put it on any pod that a NetworkPolicy should admit."""
+"""The name prefixes of Outlast's pods.
+
+The label alone is not proof, because a user may put it on any pod that a NetworkPolicy should admit.
+"""
 
 _PRINT_IF_UNUSED: Final = f"""
 import os, time
@@ -28,9 +31,10 @@ else:
 
 
 async def remove_leftovers(kubectl: Kubectl) -> list[str]:
-    """Remove what dead Outlasts left for this namespace, and return what that was. A live one's pods stay.
+    """Remove what dead Outlast processes left for this namespace, and return a description of each item.
 
-    A NetworkPolicy goes with the pod that owns it. Raises KubectlError, and HostError during another's drain.
+    The pods of a live process are kept. A NetworkPolicy is deleted with the pod that owns it. Raises
+    KubectlError, or HostError if another Outlast process is draining a node.
     """
     cordons, pods = await asyncio.gather(_cordons(kubectl), _pods(kubectl), return_exceptions=True)
     if isinstance(cordons, BaseException):

@@ -1,7 +1,7 @@
-"""This process's way into a cluster's pod network: loopback ports that lead through the relay to pods and Services.
+"""Connects this process to a cluster's pod network: loopback ports forward through the relay to pods and Services.
 
-The link runs in a thread of its own. So it outlasts event loops, and serves clients that block theirs, as tests do.
-The ports stay the same for the life of the process, whatever happens to pods and relays.
+The link runs in its own thread, so it outlives event loops and can serve clients that block their loop, as
+tests do. The ports stay the same for the life of the process, even when pods and relays are replaced.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS
 
 LOOPBACK: Final = "127.0.0.1"
 IDLE_S: Final = 30.0
-"""A link that nothing has used for so long is closed, as in the web interface."""
+"""A link is closed after being unused for this long, which happens in the web interface, for example."""
 RETRY_S: Final = 2.0
 GIVE_UP_S: Final = 30.0
-"""When no relay could be started for so long, waiting for the database is pointless."""
+"""If no relay could be started for this long, there is no point in waiting for the database."""
 TICK_S: Final = 0.1
 
 T = TypeVar("T")
@@ -42,7 +42,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkSettings:
-    """What decides on a link. Clusters with equal settings share one. See ``KubernetesSection`` and ``RelayPlan``."""
+    """A link's settings. Clusters with equal settings share a link. See ``KubernetesSection`` and ``RelayPlan``."""
 
     kubectl: Kubectl
     server: str
@@ -56,7 +56,10 @@ class LinkSettings:
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """A port of a pod or a Service. The last address of a terminating pod may be another's: send it no secret."""
+    """A port of a pod or a Service.
+
+    Never send a secret to a terminating pod, because its last address may already belong to another pod.
+    """
 
     kind: Literal["pod", "service", "terminating pod"]
     name: str
@@ -75,13 +78,16 @@ async def _in_thread(work: Coroutine[Any, Any, T]) -> T:
 
 
 class RelayLink:
-    """Opens when it is first needed. It closes when its last holder leaves, when it is idle, and at exit."""
+    """Forwards loopback ports through a relay pod.
+
+    The link opens on first use. It closes when its last holder releases it, when it is idle, and at exit.
+    """
 
     def __init__(self, settings: LinkSettings) -> None:
         self._settings, self._kubectl = settings, settings.kubectl
         self.watch = PodWatch(self._kubectl, {"labelSelector": settings.selector}, settings.role_label)
         self.bystanders: Collection[str] = ()
-        """The pods that the selector matched beside all of the cluster's, when a command reserved it."""
+        """Pods outside the cluster that the selector also matched when a command reserved the cluster."""
         self._incidents: list[tuple[int, str]] = []
         self._sockets: dict[Destination, socket.socket] = {}
         self._served: set[Destination] = set()
@@ -118,13 +124,13 @@ class RelayLink:
         return reason if self._relay is None and self._failed_at - since >= GIVE_UP_S else ""
 
     def trouble(self, since_ns: int) -> str:
-        """Return the first loss or stall since a monotonic time, or ""."""
+        """Describe the relay's first loss or stall since the monotonic time ``since_ns``, or return ""."""
         return next((what for at_ns, what in self._incidents if at_ns >= since_ns), "")
 
     def port(self, destination: Destination) -> int:
-        """Return the loopback port that leads to a destination while the link is open."""
+        """Return the loopback port that forwards to a destination while the link is open."""
         if destination not in self._sockets:
-            # asyncio sets TCP_NODELAY only on sockets that name their protocol.
+            # asyncio sets TCP_NODELAY only on sockets that were created with an explicit IPPROTO_TCP.
             listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)
             listener.bind((LOOPBACK, 0))
             self._sockets[destination] = listener
@@ -135,14 +141,14 @@ class RelayLink:
         return self._passfiles.setdefault((secret, key, user), SecretPassfile(secret, key, user))
 
     async def open(self, needs: Collection[Destination | SecretPassfile]) -> None:
-        """Make ports and password files work, with a new relay if the last was lost. Raises UnavailableError."""
+        """Prepare the ports and password files, and start a relay if none is running. Raises UnavailableError."""
         self._used_at = time.monotonic()
         if self._relay is None or not self._prepared.issuperset(needs):
             await _in_thread(self._open(needs))
 
     @contextlib.asynccontextmanager
     async def held(self, needs: Collection[Destination | SecretPassfile]) -> AsyncIterator[None]:
-        """Keep it open for a with block. Raises UnavailableError."""
+        """Keep the link open for the duration of a with block. Raises UnavailableError."""
         await self.open(needs)
         self._holders += 1
         try:
@@ -158,11 +164,11 @@ class RelayLink:
         return self.watch.pods if self.watch.is_current else await _in_thread(self._pods())
 
     async def relay_plan(self) -> RelayPlan:
-        """Return the plan by which the relay started, so with an image that has Python. The link must be open."""
+        """Return the plan that started the relay, whose image is known to have Python. The link must be open."""
         return (self._relay or await _in_thread(self._relayed())).plan
 
     async def move_from(self, nodes: Collection[str]) -> None:
-        """Keep relays off these nodes. The connections of one that is there end. Raises UnavailableError."""
+        """Keep the relay off these nodes. Moving it closes its connections. Raises UnavailableError."""
         await _in_thread(self._move_from(nodes))
 
     async def _pods(self) -> Mapping[str, Pod]:
@@ -175,7 +181,7 @@ class RelayLink:
         return await self.watch.current()
 
     async def check_server(self) -> None:
-        """Raise UnavailableError if the context no longer leads to the same API server. Nothing is contacted."""
+        """Raise UnavailableError if the context now points to another API server. No server is contacted."""
         expected = self._settings.server
         if expected and (server := await self._kubectl.server()) != expected:
             raise UnavailableError(
@@ -186,13 +192,13 @@ class RelayLink:
 
     async def _open(self, needs: Collection[Destination | SecretPassfile]) -> None:
         await self._pods()
-        # First what can be refused without creating a pod.
+        # Do the steps that can fail without a relay first, so that no pod is created in vain.
         new = [need for need in needs if need not in self._prepared]
         for failure in await asyncio.gather(*map(self._prepare, new), return_exceptions=True):
             if failure is not None:
                 raise failure
         await self._relayed()
-        await self.watch.current()  # by now a refusal of the watch has arrived
+        await self.watch.current()  # if the watch was denied, that error has arrived by now
 
     async def _prepare(self, need: Destination | SecretPassfile) -> None:
         if isinstance(need, SecretPassfile):
@@ -216,7 +222,7 @@ class RelayLink:
             self._hidden[variable] = os.environ.pop(variable)
 
     async def _relayed(self) -> RelayPod:
-        """Return the relay, after starting one if there is none. Callers share an attempt, and its failure."""
+        """Return the relay, starting one if necessary. Concurrent callers share one attempt and its result."""
         while self._relay is None:
             starting = self._starting
             if starting is None or (starting.done() and time.monotonic() - self._failed_at > RETRY_S):
@@ -304,7 +310,7 @@ class RelayLink:
         while time.monotonic() - self._used_at < IDLE_S:
             relay = self._relay
             if relay is not None and relay.tunnel.is_lost:
-                # Its node may be down, which the scheduler takes most of a minute to learn.
+                # The relay's node may be down, and the scheduler takes most of a minute to notice that.
                 if {pod.node for pod in self.watch.pods.values()} - {"", relay.node, *self._avoided}:
                     self._suspect = (relay.node,)
                 self._replace(None)
@@ -332,7 +338,7 @@ class RelayLink:
             atexit.unregister(self._close_at_exit)
 
     def _close_at_exit(self) -> None:
-        with contextlib.suppress(KeyboardInterrupt):  # the pod is deleted without this process, too
+        with contextlib.suppress(KeyboardInterrupt):  # the reaper deletes the pod anyway
             asyncio.run_coroutine_threadsafe(self._close(), _loop()).result()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
@@ -343,5 +349,5 @@ class RelayLink:
 
 @cache
 def link_of(settings: LinkSettings) -> RelayLink:
-    """Return this process's link for some settings."""
+    """Return this process's shared link for the given settings."""
     return RelayLink(settings)

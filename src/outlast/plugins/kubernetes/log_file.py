@@ -1,4 +1,4 @@
-"""The copy of one node's pod logs on this machine: bounded in size, and in the work that it takes."""
+"""The local copy of one node's pod logs. Both its size and the rate of lines are limited."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from outlast.run.node_logs import end_of
 from outlast.units import NS_PER_S
 
 FILE_BYTES_MAX: Final = 8 << 20
-"""A larger file is cut to its end."""
+"""When the file grows beyond this size, only its end is kept."""
 LINES_PER_S_MAX: Final = 100
-"""Of ordinary lines, and as many again of severe ones. They share an event loop with the relay."""
+"""The rate limit, which applies separately to ordinary and severe lines. Logs share an event loop with the relay."""
 REMEMBERED_MAX: Final = 2000
 
 _SEVERE: Final = re.compile(rb"WARNING|FATAL|PANIC|CRITICAL|INFO: ")
@@ -25,18 +25,18 @@ _READ_ONLY: Final = b" in a read-only transaction"
 
 
 class PodLogFile:
-    """Takes the output of ``kubectl logs --timestamps``, from any number of pods of one name.
+    """Stores the output of ``kubectl logs --timestamps`` from successive pods that have the same name.
 
     Args:
-        path: The file. Each line begins with its time by this machine's clock.
+        path: The file to write. Each line begins with its time, converted to this machine's clock.
         ahead_ns: How far the cluster's clock is ahead of this machine's.
-        secrets: What to hide.
+        secrets: Strings to redact.
     """
 
     def __init__(self, path: Path, ahead_ns: int, secrets: Iterable[str]) -> None:
         self.path = path
         self.dropped = 0
-        """How many lines came too fast, or could not be written."""
+        """The number of lines that exceeded the rate limit or could not be written."""
         self._ahead_ns, self._secrets = ahead_ns, tuple(secrets)
         self._seen: dict[int, None] = {}
         self._second, self._counts = b"", [0, 0]
@@ -44,11 +44,11 @@ class PodLogFile:
         path.write_bytes(b"")
 
     def add(self, lines: Iterable[bytes]) -> None:
-        """Append lines. One that a resumed stream repeats is written once."""
+        """Append lines, skipping those that a resumed stream repeats."""
         kept = []
         for line in filter(self._is_wanted, lines):
             stamp, _, text = line.decode(errors="replace").partition(" ")
-            with contextlib.suppress(ValueError):  # the kubelet's own messages have no time
+            with contextlib.suppress(ValueError):  # the kubelet's own messages have no timestamp
                 at = datetime.fromtimestamp((time_ns(stamp) - self._ahead_ns) / NS_PER_S, UTC)
                 if text := clean(message_of(text), self._secrets):
                     kept.append(f"{at:%Y-%m-%dT%H:%M:%S.%f}Z {text}\n")
@@ -67,7 +67,8 @@ class PodLogFile:
         self._seen[hash(line)] = None
         if len(self._seen) > REMEMBERED_MAX:
             del self._seen[next(iter(self._seen))]
-        # A standby logs every write of the session that Outlast pins to it. The first stands for all.
+        # A standby logs an error for every write of the session that Outlast pins to it. Only the first is
+        # kept.
         is_refusal = _READ_ONLY in line
         is_repeat = is_refusal or (self._after_refusal and b"STATEMENT:  " in line)
         self._refusals += is_refusal

@@ -1,4 +1,4 @@
-"""Makes a pod's log line fit to store: one plain line, without its own time and without secrets."""
+"""Normalises a pod's log line for storage: a single plain line, without its own timestamp and without secrets."""
 
 from __future__ import annotations
 
@@ -23,11 +23,15 @@ _CREDENTIAL: Final = re.compile(
     r"""|(\bbearer\s+)[\w.~+/=-]{16,}""",
     re.IGNORECASE,
 )
-"""SQL's PASSWORD clause and an HTTP header, to the end of the line; a value in JSON or in a dict; a token."""
+"""Matches credentials in a log line.
+
+These are an SQL PASSWORD clause or an Authorization header (both up to the end of the line), a secret value in
+JSON or in a dict, and a bearer token.
+"""
 
 
 def clean(text: str, secrets: Iterable[str] = ()) -> str:
-    """Return a text as one bounded line, with the given secrets and whatever looks like one hidden."""
+    """Return the text as one line of limited length, redacting the given secrets and anything that looks like one."""
     for secret in sorted(filter(None, secrets), key=len, reverse=True):
         if len(secret) < _SHORT_SECRET_CHARS:  # it may be part of an ordinary word
             text = re.sub(rf"(?<![^\W_]){re.escape(secret)}(?![^\W_])", HIDDEN, text)
@@ -39,7 +43,7 @@ def clean(text: str, secrets: Iterable[str] = ()) -> str:
 
 
 def message_of(line: str) -> str:
-    """Return what a log line says. A JSON record of CloudNativePG is written as PostgreSQL or Patroni would."""
+    """Extract a log line's message. CloudNativePG's JSON records are formatted like PostgreSQL or Patroni lines."""
     if not line.startswith("{"):
         own_time = _OWN_TIME.match(line)
         return line[own_time.end() :] if own_time else line

@@ -1,4 +1,4 @@
-"""The password and the certificates of Patroni's API, as its pods have them. They stay in this process's memory."""
+"""Reads the credentials and certificates for Patroni's API from its pods. They are kept only in memory."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _OWN_KEY: Final = ("PATRONI_RESTAPI_KEYFILE", "SSL_RESTAPI_PRIVATE_KEY_FILE")
 
 @dataclass(frozen=True, slots=True)
 class PodApiSecrets:
-    """See ``ApiSecrets``. given: the user's own files, which come before the pod's."""
+    """Implements ``ApiSecrets`` for pods. The user's own files in ``given`` take precedence over the pod's."""
 
     kubectl: Kubectl
     container: str
@@ -41,9 +41,10 @@ class PodApiSecrets:
         return None
 
     async def context(self) -> ssl.SSLContext:
-        """Return a context that trusts what the pods trust, and shows the client certificate that patronictl would.
+        """Return a TLS context that trusts the pods' CA and presents the same client certificate as patronictl.
 
-        The certificate's name is not checked: the relay connects to the address that Kubernetes has for the pod.
+        The host name is not verified, because the relay connects to the address that Kubernetes reports for the
+        pod.
         """
         try:
             pod, variables = await self._variables()
@@ -99,7 +100,7 @@ def _client_certificate(variables: Variables) -> tuple[tuple[str, ...], str]:
 
 @contextlib.contextmanager
 def _in_memory(text: str) -> Iterator[str]:
-    """Yield the path of a file that is on no disk: OpenSSL loads keys only from files."""
+    """Yield the path of an in-memory file that contains the text. OpenSSL loads keys only from files."""
     with os.fdopen(syscalls.memfd_create("outlast-pem"), "w", encoding="utf-8") as file:
         file.write(text)
         file.flush()

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class KubernetesPlatform(Platform):
-    """Takes the attach files that have a ``kubernetes`` section."""
+    """Handles the cluster files that have a ``kubernetes`` section."""
 
     name = "kubernetes"
     scheme = "k8s://"
@@ -24,14 +24,14 @@ class KubernetesPlatform(Platform):
 
     async def discover(self, request: PlatformRequest) -> KubernetesSpec:
         """Return the cluster of ``k8s://NAMESPACE/CLUSTER``."""
-        from outlast.plugins.kubernetes.discovery.cluster_file import locate  # here: only attach needs it
+        from outlast.plugins.kubernetes.discovery.cluster_file import locate  # lazy: only attach needs it
 
         _require_linux()
         return await locate(request)
 
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec) -> AttachedCluster:
         """Return the cluster. Kubernetes is not contacted until the cluster is used."""
-        # here: reading a cluster's file needs no driver
+        # Imported lazily, because reading a cluster file must not load the database driver.
         from outlast.plugins.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
         from outlast.plugins.kubernetes.switchover import primary_manager
 
@@ -42,7 +42,10 @@ class KubernetesPlatform(Platform):
 
 
 def _require_linux() -> None:
-    """Passwords and keys are kept in files in memory, which other processes open through /proc."""
+    """Raise UnavailableError on systems other than Linux.
+
+    Passwords and keys are kept in in-memory files, which other processes open through /proc.
+    """
     if sys.platform != "linux":
         raise UnavailableError(
             "testing a cluster in Kubernetes requires Linux on this machine",

@@ -1,4 +1,4 @@
-"""A pod, as far as Outlast looks at it."""
+"""The fields of a pod that Outlast uses."""
 
 from __future__ import annotations
 
@@ -9,15 +9,16 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class Pod:
-    """One state of a pod.
+    """A snapshot of a pod.
 
     Attributes:
-        uid: Tells it from an earlier or later pod of the same name.
-        address: Its IP address; "" before it has one, and once it has ended, when another pod may get it.
-        node: The Kubernetes node; "" until it is scheduled.
+        uid: Distinguishes the pod from an earlier or later one with the same name.
+        address: The pod's IP address. It is "" before one is assigned and after the pod has ended, when another
+            pod may get it.
+        node: The Kubernetes node, or "" until the pod is scheduled.
         role: The value of the cluster's role label, or "".
-        terminating: Whether its deletion has begun.
-        document: All that the API server returned.
+        terminating: Whether the pod's deletion has begun.
+        document: The complete object from the API server.
     """
 
     name: str
@@ -53,7 +54,6 @@ class Pod:
 
     @property
     def labels(self) -> Mapping[str, str]:
-        """Its labels."""
         return self.document["metadata"].get("labels") or {}
 
     def container(self, name: str) -> Mapping[str, Any]:
@@ -63,7 +63,7 @@ class Pod:
 
     @property
     def waiting_reason(self) -> str:
-        """Why it is not running, in Kubernetes' words; "" if it gives no reason."""
+        """The reason that Kubernetes reports for the pod not running, or "" if it reports none."""
         status = self.document.get("status") or {}
         states = [state for one in status.get("containerStatuses") or () for state in one["state"].values()]
         unscheduled = [

@@ -1,4 +1,4 @@
-"""Partitions and black holes of a pod: one nftables table in its network namespace, and nothing in its peers."""
+"""Partitions or black-holes a pod with one nftables table in its network namespace. Its peers are not changed."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ _API_SERVICE: Final = (
 
 
 class PodCut(EphemeralFault):
-    """net_partition and net_blackhole. Connections that worked just before must get no answer."""
+    """net_partition and net_blackhole. They are verified by probing connections that worked just before."""
 
     probe_s = 2.0
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse the kinds that cut anything but the targets."""
+        """Reject the kinds of partition that would block traffic between hosts other than the targets."""
         cut_rules(cluster, Injection(self.name, targets, params), (DCS,))
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Also look up the addresses that do not change, and check those of the pods."""
+        """Look up the constant addresses and validate the pods' addresses, then start the agents."""
         await self._peers()
         await self._check_addresses()
         await super().set_up(cluster, on, params)
@@ -59,13 +59,13 @@ class PodCut(EphemeralFault):
         self.agents.knows_api_service = True
 
     async def plan(self, target: str, injection: Injection) -> MachineAction:
-        """Make the table for the addresses of this moment."""
+        """Build the nftables table for the current addresses."""
         pod = await self.running_pod(target)
         await self._check_addresses()
         return self._action(MachineAction(target), pod, await self._links(target, pod, injection))
 
     async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
-        """Try the connections, cut them, and follow the peers from then on."""
+        """Probe the connections for a baseline, block them, and start tracking the peers' addresses."""
         links = await self._links(action.machine, held.pod, injection)
         probes = _probes(links)
         held.before = await answering(held.agent, probes, scaled(2 * KNOCK_S))
@@ -82,7 +82,7 @@ class PodCut(EphemeralFault):
         held.upkeep = asyncio.create_task(self._follow(held, action, injection, links))
 
     async def prove(self, held: HeldFault) -> Effect:
-        """Try the same connections again."""
+        """Repeat the baseline probes. The fault is in effect if none of them gets a response."""
         if held.upkeep is not None and held.upkeep.done() and not held.upkeep.cancelled():
             return Effect(False, f"the rules in {held.pod.name} are out of date: {held.upkeep.exception()}")
         if reached := await answering(held.agent, dict(held.before), scaled(KNOCK_S)):
@@ -98,7 +98,7 @@ class PodCut(EphemeralFault):
             try:
                 current = await self._links(action.machine, held.pod, injection)
             except OutlastError:
-                continue  # the API server is away, and no pod is replaced without it
+                continue  # the API server is unreachable, and no pod is replaced without it
             if current != links and current:
                 held.before = {}  # an old address may be another pod's by now
                 await held.do(self._action(action, held.pod, current))
@@ -139,7 +139,7 @@ class PodCut(EphemeralFault):
         return self.agents.peers
 
     async def _check_addresses(self) -> None:
-        """Raise UnavailableError if the pods have a way to each other or to their DCS that would not be cut."""
+        """Raise UnavailableError if the partition would miss a path between the pods or to their DCS."""
         attached, pods = self.cluster.attached, (await self.cluster.pods()).values()
         addresses = {pod.address for pod in pods if pod.address}
         if not all(map(is_ipv4, addresses)):
@@ -153,7 +153,7 @@ class PodCut(EphemeralFault):
                 hint="list the address that the pods use for each DCS member, for example `dcs: [10.96.0.5:2379]`",
             )
         if self.agents.knows_streaming:
-            return  # it takes new connections, which would delay the fault
+            return  # the check opens new connections, which would delay the fault
         streaming = {one for one in await streaming_addresses(self.cluster) if not one.startswith("127.")}
         if streaming and not streaming & addresses:
             raise UnavailableError(
@@ -164,7 +164,10 @@ class PodCut(EphemeralFault):
 
 
 def _probes(links: Sequence[PodLink]) -> dict[str, Any]:
-    """Return the arguments of ``carried.knock`` by peer. Only PostgreSQL can be asked for data, so it is preferred."""
+    """Return the arguments of ``carried.knock`` by peer.
+
+    If the rules drop only data, PostgreSQL peers are preferred, because only they reply to a request for data.
+    """
     probes = {
         link.peer: {
             "address": link.server[0],

@@ -1,6 +1,7 @@
-"""The faults that Kubernetes' API makes by itself: a pod is deleted, a pod is evicted, a node is drained.
+"""The faults that need only the Kubernetes API: deleting a pod, evicting a pod and draining a node.
 
-Each is injected once the pod's server has stopped. The pod's controller replaces it, so only a cordon needs healing.
+A fault counts as injected once the pod's server has stopped. The pod's controller replaces the pod, so only a
+cordon needs to be healed.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ _WAIT: Final = "how long to keep retrying while a PodDisruptionBudget blocks the
 
 
 class PodFault(Fault):
-    """Removes pods of an attached cluster in Kubernetes. The injection's details hold them as ``pods``."""
+    """Removes pods of an attached cluster in Kubernetes. The injection's details list them under ``pods``."""
 
     mechanism = Mechanism.MANAGER
     scope = Scope.NODES
@@ -51,13 +52,13 @@ class PodFault(Fault):
     probe_s = 2.0
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs pods."""
+        """The fault requires a cluster that runs in Kubernetes."""
         if hasattr(cluster, "kubectl"):
             return None
         return "it requires a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Refuse before the load starts what the API server would refuse later."""
+        """Do a dry run before the workload starts, so that a request that would be rejected fails early."""
         rng = random.Random(0)
         try:
             injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
@@ -68,13 +69,13 @@ class PodFault(Fault):
         except KubectlError as error:
             if error.failure is KubectlFailure.FORBIDDEN:
                 raise
-            # A suite skips what is unavailable, and must not pass because a token has expired.
+            # A suite skips unavailable faults. An expired token must not make it pass in that way.
             raise HostError(error.message, hint=error.hint) from error
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note each pod's UID, and have the API server check the requests without carrying them out."""
+        """Record each pod's UID, and validate the requests with a server-side dry run."""
         pods = await _in_kubernetes(cluster).pods()
         if absent := [target for target in targets if target not in pods]:
             raise HostError(f"no pod currently exists for {', '.join(absent)}")
@@ -107,7 +108,7 @@ class PodFault(Fault):
             ) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Each pod's UID is gone, or the pod is Terminating and its server has stopped."""
+        """Verify that each pod's UID is gone, or that the pod is Terminating and its server has stopped."""
         seen = [await removal_evidence(_in_kubernetes(cluster), victim) for victim in _victims(injection)]
         return Effect(all(stopped for stopped, _ in seen), "; ".join(evidence for _, evidence in seen))
 
@@ -115,25 +116,25 @@ class PodFault(Fault):
         """Do nothing: whether the pod comes back is what the run tests."""
 
     def _hit(self, targets: Sequence[str], pods: Mapping[str, Pod]) -> Sequence[str]:
-        """Return the nodes whose pods are removed when it is aimed at the targets."""
+        """Return the nodes whose pods the fault removes for these targets."""
         return targets
 
     async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:
-        """Move the relay out of the way. A drill does that before its load, while no client depends on the relay."""
+        """Move the relay out of the way. A drill does this before its workload, while no client uses the relay."""
 
     @abstractmethod
     async def _rehearse(
         self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
     ) -> list[str]:
-        """Send its requests as dry runs, and describe them."""
+        """Send the fault's requests as dry runs, and return a description of each."""
 
     @abstractmethod
     async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
-        """Send its requests."""
+        """Send the requests that remove the pods."""
 
 
 class PodDelete(PodFault):
-    """As ``kubectl delete pod``."""
+    """Deletes a pod, as ``kubectl delete pod`` does."""
 
     name = "pod_delete"
     about = "delete a pod, so that its controller replaces it (Kubernetes)"
@@ -161,16 +162,20 @@ class PodDelete(PodFault):
 
 
 class PodEvict(PodFault):
-    """As the autoscaler or a descheduler does."""
+    """Evicts a pod, as the cluster autoscaler or a descheduler does."""
 
     name = "pod_evict"
     about = "evict a pod, if its PodDisruptionBudget allows it (Kubernetes)"
     params = (Param("wait", 10, "s", _WAIT),)
     _cordons_first = False
-    """An operator answers a cordon with a switchover, after which the primary's budget no longer covers the pod."""
+    """Whether the node is cordoned before the eviction.
+
+    An operator reacts to a cordon with a switchover, after which the primary's PodDisruptionBudget no longer
+    covers the pod.
+    """
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """The wait is not negative."""
+        """Reject a negative ``wait``."""
         number(params, "wait")
 
     async def _rehearse(
@@ -187,7 +192,7 @@ class PodEvict(PodFault):
                         f"{error.message} in a dry run, and allows none even when all its pods are healthy",
                         hint=error.hint,
                     ) from error
-                # It may allow the eviction by the time that it is due.
+                # The budget may allow the eviction by the time the fault is due.
                 steps.append(f"evict {victim} (in a dry run, {error.message})")
         return steps
 
@@ -197,7 +202,7 @@ class PodEvict(PodFault):
 
 
 class NodeDrain(PodEvict):
-    """As ``kubectl drain --pod-selector``: the pods of other applications stay on the node."""
+    """Drains a node, as ``kubectl drain --pod-selector`` does. The pods of other applications stay on the node."""
 
     name = "node_drain"
     about = "cordon a pod's node, and evict this cluster's pods from it (Kubernetes)"
@@ -208,20 +213,20 @@ class NodeDrain(PodEvict):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Also choose the mark of each cordon."""
+        """Prepare the evictions, and generate a mark for each cordon."""
         injection = await super().prepare(cluster, targets, params, rng)
         marks: JSON = {machine: cordon.new_mark() for machine in _machines(_victims(injection))}
         return replace(injection, details={**injection.details, "cordons": marks})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The nodes are unschedulable too."""
+        """Verify that the nodes are cordoned and that the pods have stopped."""
         if end := await self.ended(cluster, injection):
             return Effect(False, end.evidence)
         effect = await super().effective(cluster, injection)
         return replace(effect, words=f"{', '.join(_cordons(injection))} is cordoned; {effect.words}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Something else has uncordoned a node."""
+        """Report the fault as leaked if something else has uncordoned a node."""
         for machine in _cordons(injection):
             if not await cordon.is_cordoned(_in_kubernetes(cluster).kubectl, machine):
                 return End(Ending.LEAKED, f"the node {machine} is not cordoned")
@@ -239,7 +244,7 @@ class NodeDrain(PodEvict):
     async def _rehearse(
         self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
     ) -> list[str]:
-        # here: a listing of faults needs no discovery
+        # Imported lazily, because listing the faults does not need the discovery code.
         from outlast.plugins.kubernetes._neighbors import check_neighbors
 
         steps, own_uids = [], {victim.uid for victim in victims}
@@ -292,7 +297,7 @@ def _keeps_data(pod: Pod) -> bool:
 
 
 async def _all(requests: Iterable[Awaitable[None]]) -> None:
-    """Await all requests, so that none is still on its way when the fault is healed; then raise the first error."""
+    """Await all requests and then raise the first error, so that none is in flight when the fault is healed."""
     for result in await asyncio.gather(*requests, return_exceptions=True):
         if result is not None:
             raise result

@@ -17,12 +17,12 @@ from outlast.units import NS_PER_S
 
 RETRY_S: Final = 3.0
 CHUNK_BYTES: Final = 1 << 16
-"""Also the length at which a line is cut."""
+"""The size of one read, which is also the length at which an unfinished line is truncated."""
 
 
 @dataclass(frozen=True, slots=True)
 class ContainerRun:
-    """One start of a pod's container. is_previous: the container has been restarted since."""
+    """One run of a pod's container. ``is_previous`` means that the container has been restarted since."""
 
     id: str
     pod: str
@@ -31,12 +31,12 @@ class ContainerRun:
 
 
 class PodLogs:
-    """Runs one ``kubectl logs --follow`` for each start of each database container.
+    """Runs one ``kubectl logs --follow`` for each run of each database container.
 
     Args:
-        kubectl: Of the cluster's namespace.
-        container: The container of PostgreSQL, or "" for a pod's first.
-        files: Where each node's lines go.
+        kubectl: The client for the cluster's namespace.
+        container: The name of the PostgreSQL container, or "" for a pod's first container.
+        files: The log file of each node.
         ahead_ns: How far the cluster's clock is ahead of this machine's.
     """
 
@@ -53,7 +53,7 @@ class PodLogs:
         self._denied = ""
 
     def update(self, pods: Mapping[str, Pod]) -> None:
-        """Follow the containers that have started since the last call. pods: those that exist now, by node."""
+        """Follow the containers that have started since the last call. ``pods`` has the current pods by node."""
         for node, file in self.files.items():
             is_first = node not in self._current
             self._current[node] = ""

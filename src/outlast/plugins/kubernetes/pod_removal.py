@@ -1,4 +1,4 @@
-"""Deletes or evicts one pod, named by its UID so that its replacement is never hit, and shows that it has stopped."""
+"""Deletes or evicts one pod, and verifies that it has stopped. Requests name its UID, to spare its replacement."""
 
 from __future__ import annotations
 
@@ -28,18 +28,24 @@ class BudgetError(HostError):
     """A PodDisruptionBudget refused an eviction."""
 
     is_permanent = False
-    """Whether it would refuse even if all its pods were healthy."""
+    """Whether the budget would refuse even if all its pods were healthy."""
 
 
 class _RefusedError(UnavailableError):
-    """A fault may not be injected. Once the load has started, the run must be kept and not skipped."""
+    """A fault is not allowed. After the workload has started, this must not cause the run to be skipped."""
 
     is_skippable = False
 
 
 @dataclass(frozen=True, slots=True)
 class Victim:
-    """A pod to remove. node: Outlast's name for it. machine: its Kubernetes node. grace_s: its grace period."""
+    """A pod to remove.
+
+    Attributes:
+        node: The pod's node name in Outlast.
+        machine: The Kubernetes node that the pod runs on.
+        grace_s: The pod's termination grace period.
+    """
 
     node: str
     pod: str
@@ -49,7 +55,7 @@ class Victim:
 
     @classmethod
     def of(cls, node: str, pod: Pod) -> Victim:
-        """Return the victim that a pod is. Raises HostError for one that is not running, or would not come back."""
+        """Create a Victim from a pod. Raises HostError if it is not running or would not return under its name."""
         if pod.terminating or pod.phase != "Running":
             raise HostError(f"the pod {pod.name} is {'Terminating' if pod.terminating else pod.phase}")
         owners = pod.document["metadata"].get("ownerReferences") or ()
@@ -69,15 +75,19 @@ class Victim:
 
 
 async def delete(kubectl: Kubectl, victim: Victim, *, force: bool, dry_run: bool = False) -> None:
-    """Begin to delete a pod. force: without a grace period. Raises HostError if it was replaced, and KubectlError."""
+    """Request a pod's deletion, without a grace period if ``force`` is set.
+
+    Raises HostError if the pod was already replaced, and KubectlError for other failures.
+    """
     options = _options(victim, dry_run) | ({"gracePeriodSeconds": 0} if force else {})
     await _request(kubectl, victim, "delete", kubectl.path("pods", victim.pod), options)
 
 
 async def evict(kubectl: Kubectl, victim: Victim, wait_s: float, *, dry_run: bool = False) -> None:
-    """Evict a pod, and ask again for wait_s while that is refused, as ``kubectl drain`` does.
+    """Evict a pod. While a PodDisruptionBudget refuses, retry for up to ``wait_s``, as ``kubectl drain`` does.
 
-    Raises BudgetError after that, HostError if the pod was replaced, and KubectlError.
+    Raises BudgetError when that time is up, HostError if the pod was already replaced, and KubectlError for
+    other failures.
     """
     eviction = {
         "apiVersion": "policy/v1",
@@ -105,9 +115,10 @@ async def evict(kubectl: Kubectl, victim: Victim, wait_s: float, *, dry_run: boo
 
 
 async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[bool, str]:
-    """Return whether a pod has stopped serving, and what shows that.
+    """Return whether a pod has stopped serving, and the evidence.
 
-    Terminating alone proves nothing: the server keeps working during a preStop hook, and if its kubelet is down.
+    The Terminating state alone is not proof, because the server keeps working during a preStop hook or while
+    its kubelet is down.
     """
     pod = (await cluster.pods()).get(victim.node)
     if pod is None:
@@ -116,7 +127,7 @@ async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[
         return True, f"{victim} was replaced by UID {pod.uid}"
     if not pod.terminating:
         return False, f"{victim} is still {pod.phase}"
-    # A refusal is remembered: when the pod's network is gone, nothing answers, not even with a refusal.
+    # A refused connection is remembered, because later attempts only time out once the pod's network is gone.
     if victim.uid in cluster.stopped_pods or await _refuses_connections(cluster, victim):
         cluster.stopped_pods.add(victim.uid)
         return True, f"{victim} is Terminating and refuses connections"
@@ -124,11 +135,11 @@ async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[
 
 
 async def _refuses_connections(cluster: KubernetesCluster, victim: Victim) -> bool:
-    """Ask at the pod's last address, to which the cluster's own connections no longer lead."""
+    """Probe the terminating pod's last address, which the cluster's normal connections no longer use."""
     from outlast.plugins.kubernetes.link import (
         LOOPBACK,
         Destination,
-    )  # here: a listing of faults needs no driver
+    )  # lazy: listing the faults must not load the database driver
 
     attached = cluster.attached
     destination = Destination("terminating pod", victim.pod, attached.node(victim.node).port)
@@ -142,7 +153,7 @@ async def _refuses_connections(cluster: KubernetesCluster, victim: Victim) -> bo
 async def refuses_sessions(host: str, port: int, user: str, database: str) -> bool:
     """Return whether a server is gone or is shutting down. Unlike libpq, this never sends a password.
 
-    No answer in time proves nothing: it may be our own slowness.
+    A timeout returns False, because Outlast itself may have been slow.
     """
     names = f"user\0{user or 'postgres'}\0database\0{database}\0\0".encode()
     try:
@@ -177,7 +188,7 @@ async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body:
 
 
 async def _budget_of(kubectl: Kubectl, victim: Victim) -> tuple[str, bool]:
-    """Name the budget that selects a pod, and return whether it is known to require all its pods."""
+    """Describe the PodDisruptionBudget that selects a pod, and return whether it is known to require all its pods."""
     with contextlib.suppress(KubectlError):
         labels = Pod.of(await kubectl.get("pod", victim.pod)).labels
         for budget in await kubectl.items("poddisruptionbudgets"):

@@ -1,4 +1,4 @@
-"""Paused and killed processes in a pod."""
+"""Pauses and kills processes in a pod."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _INSTANCE_MANAGER: Final = "manager"
 
 
 class PodSignal(EphemeralFault):
-    """process_pause and process_kill. What is killed is started again by the manager or the kubelet."""
+    """process_pause and process_kill. The cluster manager or the kubelet restarts a killed process."""
 
     probe_s = 0.5
 
@@ -37,7 +37,7 @@ class PodSignal(EphemeralFault):
         return managers | dict.fromkeys((SERVER, POSTGRES), POSTGRES)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse a process that a pod does not have."""
+        """Reject a ``process`` parameter that names no process in these pods."""
         if params["process"] not in self._programs:
             raise ConfigError(
                 f"{targets[0]} has no process named {params['process']}",
@@ -45,9 +45,10 @@ class PodSignal(EphemeralFault):
             )
 
     async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
-        """Refuse process 1, which ignores both signals from inside its namespace.
+        """Reject a target that runs as PID 1, which ignores both signals when they come from inside its namespace.
 
-        As process 1 Patroni only passes signals on to a child that does all the work, and that child can be paused.
+        Pausing Patroni is an exception. As PID 1, it only forwards signals to a child that does all the work,
+        and that child can be paused.
         """
         program = self._programs[str(params["process"])]
         pids = [pid for pid, _state, _parent in await agent.ask("processes", which=program)]
@@ -65,7 +66,7 @@ class PodSignal(EphemeralFault):
         return MachineAction(target, [{"signal": self._signal, "to": program}], undo)
 
     async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
-        """Note the processes, and signal them."""
+        """Record the PIDs of the processes, and signal them."""
         program = action.steps[0]["to"]
         running = [one for one in await held.agent.ask("processes", which=program) if one[0] != 1]
         pids = [pid for pid, _state, _parent in running]
@@ -79,7 +80,7 @@ class PodSignal(EphemeralFault):
                 raise
 
     async def prove(self, held: HeldFault) -> Effect:
-        """The processes are stopped, or gone."""
+        """Verify that the processes are stopped (for a pause) or gone (for a kill)."""
         try:
             states = await self._states(held)
         except HostError:
@@ -96,7 +97,7 @@ class PodSignal(EphemeralFault):
         )
 
     async def end_of(self, held: HeldFault) -> End | None:
-        """A paused process runs again, or the program was restarted."""
+        """Detect that a paused process is running again, or that the program was restarted."""
         states, before = await self._states(held), held.before["pids"]
         what = f"{held.before['program']} in {held.pod.name}"
         if self.lasts and any(states.get(pid) in ("R", "S") for pid in before):
@@ -114,5 +115,5 @@ class PodSignal(EphemeralFault):
         return {pid: state for pid, state, _parent in running if pid != 1}
 
     async def _ended_container(self, held: HeldFault) -> str:
-        """Return the evidence if a kill took the whole container with it, and so the agent; otherwise ""."""
+        """Return the evidence if the kill ended the entire container, including the agent. Otherwise return ""."""
         return "" if self.lasts or held.agent.is_connected else await self.loss_explained(held)

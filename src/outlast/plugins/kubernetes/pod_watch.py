@@ -15,16 +15,16 @@ RETRY_S: Final = 1.0
 _REFUSALS: Final = (KubectlFailure.FORBIDDEN, KubectlFailure.UNAUTHORIZED)
 
 _UNTIL_INPUT_ENDS: Final = '"$@" & exec >&- 2>&-; read -r _; kill 0'
-"""A watch with nothing to report would not notice that Outlast was killed."""
+"""A shell wrapper that kills kubectl when stdin closes. An idle watch would otherwise outlive a killed Outlast."""
 
 
 class PodWatch:
-    """The pods that match a query, such as ``{"labelSelector": "app=db"}``.
+    """Tracks the pods that match a query, such as ``{"labelSelector": "app=db"}``.
 
     Attributes:
-        pods: By name. Each change makes a new mapping, so other threads may read it.
-        is_current: Whether ``pods`` follows the API server.
-        error: Why it does not, if that is known.
+        pods: The pods by name. Each change creates a new mapping, so other threads can read it safely.
+        is_current: Whether ``pods`` is in sync with the API server.
+        error: Why it is out of sync, if that is known.
     """
 
     def __init__(self, kubectl: Kubectl, query: Mapping[str, str], role_label: str = "") -> None:
@@ -41,7 +41,7 @@ class PodWatch:
         return {pod.name: pod for pod in pods}, found["metadata"]["resourceVersion"]
 
     async def follow(self, report: Callable[[str], None] = lambda _trouble: None) -> None:
-        """Keep ``pods`` current until cancelled. report: called for each failure."""
+        """Keep ``pods`` up to date until cancelled. ``report`` is called with a message for each failure."""
         try:
             while True:
                 try:
@@ -81,9 +81,9 @@ class PodWatch:
         await self._changed.wait()
 
     def address(self, name: str) -> str:
-        """Return the address of a pod, or "" if that may belong to another pod by now.
+        """Return a pod's address, or "" if the address may belong to another pod by now.
 
-        The kubelet releases the address of a pod that is terminating before it reports so.
+        The kubelet releases a terminating pod's address before it reports the release.
         """
         pod = self.pods.get(name)
         if pod is None or pod.terminating or not self.is_current:
@@ -105,7 +105,7 @@ class PodWatch:
                 self._set(others if event["type"] == "DELETED" else others | {pod.name: pod}, is_current=True)
             if printed := (await process.stderr.read()).decode(errors="replace"):
                 error = self._kubectl.error(("watch", "pods"), printed)
-                if error.failure in _REFUSALS:  # anything else is settled by listing them again
+                if error.failure in _REFUSALS:  # other errors are handled by listing the pods again
                     raise error
         finally:
             await stop(process)

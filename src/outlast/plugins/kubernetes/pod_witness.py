@@ -1,4 +1,4 @@
-"""Checks that the nodes of an attached cluster are still its pods, and that connections lead to those pods."""
+"""Verifies that an attached cluster's nodes still match its pods, and that connections reach those pods."""
 
 from __future__ import annotations
 
@@ -15,13 +15,16 @@ from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 
 class PodWitness:
-    """See ``identity.Witness``. It asks the API server again, because a watch can fall behind unnoticed."""
+    """Implements ``identity.Witness``. It lists the pods again, because a watch can fall behind unnoticed."""
 
     def __init__(self, attached: KubernetesSpec, watch: PodWatch) -> None:
         self._attached, self._watch = attached, watch
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise WrongTargetError if a server answered at an address that is not its pod's. Raises HostError."""
+        """Raise WrongTargetError if a server responded at an address that no longer belongs to its pod.
+
+        Raises HostError if the pods cannot be listed.
+        """
         try:
             listed, _version = await self._watch.listed()
         except KubectlError as error:
@@ -39,9 +42,9 @@ class PodWitness:
 def renamed_pods(
     attached: KubernetesSpec, pods: Mapping[str, Pod], bystanders: Collection[str] = ()
 ) -> WrongTargetError | None:
-    """Return the error for nodes whose pods were replaced by pods of other names, or None.
+    """Return an error if the nodes' pods were replaced by pods with other names, otherwise None.
 
-    The selector may match pods that replace nothing: a backup job's, a relay, and the bystanders.
+    The selector may also match pods that are not replacements: backup jobs, relays and ``bystanders``.
     """
     known = {node.host for node in attached.nodes}
     servers = {

@@ -41,13 +41,17 @@ _ISOLATE: Final = {"kind": "isolate", "clients": "none", "peers": "all"}
 
 
 def pod_partition(kind: Fault, cluster: KubernetesCluster) -> Fault:
-    """Return what partitions a pod: an ephemeral container if Kubernetes accepts one, else a NetworkPolicy."""
+    """Return the partition fault. It uses an ephemeral container if that is accepted, otherwise a NetworkPolicy."""
     refusal = cluster.ephemeral.refusals.get(ContainerUse.NETWORK)
     return PodCut(kind, cluster) if refusal is None else PolicyCut(kind, cluster, refusal)
 
 
 class PolicyCut(Fault):
-    """Isolates a pod, once a probe has shown that policies cut open connections. refusal: of the container."""
+    """Isolates a pod with a NetworkPolicy, once a probe has shown that policies cut open connections.
+
+    Args:
+        refusal: Why Kubernetes rejected the ephemeral container.
+    """
 
     probe_s = 2.0
 
@@ -56,22 +60,22 @@ class PolicyCut(Fault):
         self._kubectl, self._state = cluster.kubectl, cluster.ephemeral.policies
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why neither way works, if the probe has run."""
+        """Return why neither a container nor a policy can be used. This is None until the probe has run."""
         return self._refused(self._state.problem).message if self._state.problem else None
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse all but the plain isolation."""
+        """Reject every kind of partition except isolation from all peers."""
         if any(params[key] != value for key, value in _ISOLATE.items()):
             raise self._refused("it can only isolate a pod from all peers")
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Run the probe, unless this command has. Raises UnavailableError if policies will not do."""
+        """Run the probe once per command. Raises UnavailableError if policies cannot be used."""
         if not self._state.problem and self._state.witness is None:
             try:
                 self._state.problem = await self._probe()
             except (UnavailableError, HostError) as error:
                 if isinstance(error, KubectlError) and error.failure in _NO_ACCESS:
-                    # A suite skips what is unavailable, and must not pass because the API server is down.
+                    # A suite skips unavailable faults. An API server outage must not make it pass in that way.
                     raise HostError(error.message, hint=error.hint) from error
                 self._state.problem = error.message
         if self._state.problem:
@@ -80,7 +84,7 @@ class PolicyCut(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Write each target's policy."""
+        """Build the NetworkPolicy for each target."""
         pods, policies = await self._cluster.pods(), {}
         for target in targets:
             label = self._own_label(target, pods)
@@ -104,7 +108,7 @@ class PolicyCut(Fault):
             await asyncio.sleep(KNOCK_S / 5)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The witness gets no answer from the targets."""
+        """Verify that the witness pod can no longer reach the targets."""
         if reached := await self._reached(injection, scaled(KNOCK_S)):
             return Effect(
                 False,
@@ -128,7 +132,7 @@ class PolicyCut(Fault):
         return UnavailableError(f"{self._refusal}. A NetworkPolicy cannot be used instead: {problem}")
 
     def _own_label(self, target: str, pods: Mapping[str, Pod]) -> str:
-        """Return a label whose value tells each pod from the others, and survives its replacement."""
+        """Return a label whose value is the pod's name, so it is unique and survives the pod's replacement."""
         if target not in pods or len(pods) < len(self._cluster.attached.nodes):
             raise HostError("a pod is missing, so the NetworkPolicy cannot select it")
         for key in pods[target].labels:
@@ -174,7 +178,7 @@ class PolicyCut(Fault):
         return ""
 
     async def _create_pod(self, stack: contextlib.AsyncExitStack) -> str:
-        """Create a pod like the relay's that runs the echo server, until the stack is closed."""
+        """Create a pod like the relay's that runs the echo server. It is deleted when the stack is closed."""
         name = f"outlast-probe-{secrets.token_hex(4)}"
         document = relay_manifest(name, await self._cluster.relay_plan())
         document["metadata"]["labels"] = {**document["metadata"]["labels"], PROBE_LABEL: name}

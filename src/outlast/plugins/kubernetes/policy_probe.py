@@ -1,7 +1,7 @@
-"""Finds out whether a NetworkPolicy cuts open connections here, on two pods of Outlast's own.
+"""Tests whether a NetworkPolicy cuts open connections in this cluster, using two temporary pods.
 
-Many network plugins ignore policies, and most of the others apply them to new connections only. With either, a
-"partition" would leave replication running.
+Many network plugins ignore policies, and most of the others apply them only to new connections. In both cases,
+a "partition" would leave replication running.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from outlast.plugins.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
 from outlast.plugins.kubernetes.pod import Pod
 
 PROBE_LABEL: Final = "outlast/policy-probe"
-"""Marks the probe's pods, which no policy of Outlast's lets in."""
+"""The label of the probe's pods. Every policy that Outlast creates blocks pods with this label."""
 ENFORCE_S: Final = 8.0
 """How long a network plugin may take to apply a policy."""
 _PORT: Final = 8432
@@ -62,12 +62,12 @@ print("open" if is_open else "cut", flush=True)
 
 @dataclass(slots=True)
 class PolicyState:
-    """What the partitions of one command share.
+    """The state that the NetworkPolicy partitions of one command share.
 
     Attributes:
         problem: Why policies cannot be used, once that is known.
-        witness: A pod that every policy shuts out as it does the peers, with its agent.
-        in_force: Each policy's removal, by its name.
+        witness: A pod, with its agent, that every policy blocks in the same way as the target's peers.
+        in_force: The exit stack that removes each active policy, by the policy's name.
     """
 
     problem: str = ""
@@ -76,11 +76,11 @@ class PolicyState:
 
 
 def policy_document(labels: Mapping[str, str], peers: Mapping[str, Sequence[str]]) -> dict[str, Any]:
-    """Return a policy by which some pods open no connection, and accept none from their peers.
+    """Return a policy that blocks all outgoing connections of some pods, and incoming ones from their peers.
 
     Args:
-        labels: Select the pods.
-        peers: The values of labels that mark the peers. Every other pod remains a client.
+        labels: The labels that select the pods to isolate.
+        peers: The label values that identify the peers. Other pods can still connect as clients.
     """
     others = [{"key": key, "operator": "NotIn", "values": list(values)} for key, values in peers.items()]
     clients = {"matchExpressions": [*others, {"key": PROBE_LABEL, "operator": "DoesNotExist"}]}
@@ -98,7 +98,11 @@ def policy_document(labels: Mapping[str, str], peers: Mapping[str, Sequence[str]
 
 @contextlib.asynccontextmanager
 async def applied(kubectl: Kubectl, policy: Mapping[str, Any], owner: Pod) -> AsyncIterator[None]:
-    """Keep a policy for a with block. owner: a pod with a deadline or a janitor, whose deletion also removes it."""
+    """Apply a policy for the duration of a with block.
+
+    Args:
+        owner: A pod that has a deadline or a janitor. Deleting it also deletes the policy.
+    """
     name = policy["metadata"]["name"]
     reference = {"apiVersion": "v1", "kind": "Pod", "name": owner.name, "uid": owner.uid}
     delete = kubectl.argv("delete", "networkpolicy", name, "--ignore-not-found")
@@ -112,9 +116,10 @@ async def applied(kubectl: Kubectl, policy: Mapping[str, Any], owner: Pod) -> As
 
 
 async def cuts_open_connections(kubectl: Kubectl, python: str, inside: Pod, outside: Pod) -> bool:
-    """Return whether a policy on one pod silences open connections from and to another. Both run ``ECHO_SERVER``.
+    """Return whether a policy on ``inside`` cuts its open connections to and from ``outside``.
 
-    Raises HostError if they cannot connect without it, and KubectlError.
+    Both pods must run ``ECHO_SERVER``. Raises HostError if they cannot connect even without a policy, and
+    KubectlError if a request fails.
     """
     async with contextlib.AsyncExitStack() as stack:
         clients = []

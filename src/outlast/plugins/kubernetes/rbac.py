@@ -1,4 +1,4 @@
-"""The verbs that each action needs, and which of them Kubernetes denies: ``kubectl auth can-i`` in one call."""
+"""Lists the permissions that each action needs, and checks them in one call, like ``kubectl auth can-i``."""
 
 from __future__ import annotations
 
@@ -11,16 +11,19 @@ from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFai
 from outlast.plugins.kubernetes.spec import KubernetesSection
 
 CONNECT: Final = "connect"
-"""What every command does: follow the pods, read the password and start the relay."""
+"""The action that every command needs: watching the pods, reading the password and starting the relay."""
 CONTAINERS: Final = "containers"
-"""Adding ephemeral containers. The faults that use them ask for themselves, by a dry run that admission sees too."""
+"""The action of adding ephemeral containers.
+
+The faults that use them check for themselves, with a dry run that also passes through admission control.
+"""
 REPORTS: Final = "reports"
-"""Adding pod logs and Events to a run."""
+"""The action of collecting pod logs and Events for a run."""
 
 
 @dataclass(frozen=True, slots=True)
 class Permission:
-    """One verb on a resource, as a Role names them. name: of the only object that it is needed for."""
+    """One verb on a resource, as written in a Role. ``name`` limits it to a single object."""
 
     verb: str
     resource: str
@@ -40,7 +43,7 @@ class Permission:
         return self.all_namespaces or self.resource == "nodes"
 
     def review(self, namespace: str) -> dict[str, Any]:
-        """Return the request that asks whether the user has it."""
+        """Return the SelfSubjectAccessReview that checks whether the user has this permission."""
         resource, _, subresource = self.resource.partition("/")
         attributes = {
             "verb": self.verb,
@@ -129,7 +132,7 @@ async def _denied(kubectl: Kubectl, wanted: Collection[Permission]) -> set[Permi
     try:
         answers = (await kubectl.run(*arguments, stdin=json.dumps(reviews).encode())).split()
     except KubectlError as error:
-        if error.failure is KubectlFailure.FORBIDDEN:  # a proxy may refuse the question and pass the requests
+        if error.failure is KubectlFailure.FORBIDDEN:  # a proxy may block only the review
             return set()
         raise
     if len(answers) != len(asked):

@@ -1,4 +1,4 @@
-"""The relay's pod as a document: unprivileged, selected by nothing, and short-lived."""
+"""Builds the manifest of the relay pod, which is unprivileged, short-lived and matched by no selector."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ RELAY_LABEL: Final = "outlast-relay"
 PUBLIC_IMAGE: Final = "docker.io/library/python:3.13-alpine"
 OLD_PYTHON_EXIT: Final = 39
 UNUSED_S: Final = 45
-"""The pod ends when no relay has run in it for so long."""
+"""The pod exits after no relay process has run in it for this long."""
 NOBODY: Final = 65534
 
 USUAL_SIZE: Final = {
@@ -23,7 +23,7 @@ SMALL_SIZE: Final = {
     "requests": {"cpu": "100m", "memory": "64Mi"},
     "limits": {"cpu": "100m", "memory": "64Mi"},
 }
-"""For a quota or a LimitRange that refuses the usual size."""
+"""The fallback if a quota or a LimitRange rejects the usual size."""
 
 _MAIN: Final = f"""
 import os, signal, sys, time
@@ -53,13 +53,13 @@ _FINDS_PYTHON: Final = ("PATH", "LD_LIBRARY_PATH")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RelayPlan:
-    """One attempt to start a relay.
+    """The settings for one attempt to start a relay.
 
     Attributes:
-        pods: The database pods. The first lends its pull secrets, tolerations and user.
-        image: "" for the image of the database's container.
-        never_on: Kubernetes nodes that it must not run on.
-        only_on: If any, the nodes of which it must run on one.
+        pods: The database pods. The relay copies the pull secrets, tolerations and user of the first.
+        image: The relay's image, or "" to use that of the database container.
+        never_on: Kubernetes nodes that the relay must not run on.
+        only_on: If this is not empty, the relay must run on one of these nodes.
     """
 
     pods: Sequence[Pod]
@@ -73,12 +73,12 @@ class RelayPlan:
 
     @property
     def image_name(self) -> str:
-        """The image that it runs."""
+        """The image that the relay runs."""
         return self.image or self.pods[0].container(self.container)["image"]
 
     @property
     def database_nodes(self) -> set[str]:
-        """The nodes that it may use and that run a database pod, so have its image."""
+        """The permitted nodes that run a database pod, and therefore already have its image."""
         return {pod.node for pod in self.pods} - {"", *self.never_on}
 
 
@@ -145,7 +145,7 @@ def _node_affinity(plan: RelayPlan) -> dict[str, Any]:
 
 
 def _term(operator: str, nodes: Collection[str]) -> Mapping[str, Any]:
-    """Return a term on nodes' names. A requirement on a field takes only one value."""
+    """Return a node selector term on node names. It has one requirement per node, as each takes only one value."""
     return {
         "matchFields": [
             {"key": "metadata.name", "operator": operator, "values": [node]} for node in sorted(nodes)

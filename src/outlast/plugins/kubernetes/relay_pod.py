@@ -29,7 +29,7 @@ LOG: Final = logging.getLogger(__name__)
 
 START_TIMEOUT_S: Final = 45.0
 PULL_PATIENCE_S: Final = 5.0
-"""How long the database's image may take on a node without a database pod, before a node that has it is tried."""
+"""How long to wait for the database image on a node without a database pod, before trying a node that has it."""
 SCHEDULE_TIMEOUT_S: Final = 10.0
 DELETE_TIMEOUT_S: Final = 8.0
 
@@ -50,18 +50,20 @@ exec 3<&0
     echo done
 } <&3 &
 """
-"""Runs its arguments on a line of input. Without one Outlast was killed, perhaps while it was creating the pod.
+"""A shell script that deletes the relay pod by running its arguments, with retries.
 
-It is orphaned, so that killing Outlast's descendants misses it.
+It waits for a line of input; the line "dismiss" cancels the deletion. End of input means that Outlast was
+killed, perhaps while it was creating the pod, so the script deletes twice with a pause in between. It runs as
+an orphan, so that it survives if Outlast's descendants are killed.
 """
 
 
 class RelayStartError(UnavailableError):
-    """The relay's pod did not start.
+    """The relay pod did not start.
 
     Attributes:
-        lacks_python: The image is the reason, so another node would not help.
-        silent_node: The node that never took up the pod, if another could.
+        lacks_python: The image has no suitable Python, so another node would not help.
+        silent_node: The node whose kubelet never started the pod, if another node is available.
     """
 
     def __init__(
@@ -72,7 +74,7 @@ class RelayStartError(UnavailableError):
 
 
 class RelayPod:
-    """One pod, and the tunnel through it. node: the Kubernetes node that it runs on."""
+    """A relay pod and the tunnel through it. ``node`` is the Kubernetes node that it runs on."""
 
     tunnel: Tunnel
     plan: RelayPlan
@@ -100,7 +102,7 @@ class RelayPod:
 
     @classmethod
     async def start(cls, kubectl: Kubectl, plan: RelayPlan) -> RelayPod:
-        """Start a relay, with another size, node or image where the first will not do. Raises UnavailableError."""
+        """Start a relay, falling back to another size, node or image if necessary. Raises UnavailableError."""
         try:
             return await cls._attempt(kubectl, plan)
         except KubectlError as error:
@@ -121,7 +123,7 @@ class RelayPod:
         return await cls.start(kubectl, plan)
 
     async def close(self) -> None:
-        """End the tunnel and delete the pod. If that takes too long, it goes on in the background."""
+        """Close the tunnel and delete the pod. A deletion that takes too long continues in the background."""
         if hasattr(self, "tunnel"):
             await self.tunnel.close()
         if not await self._reap():
@@ -216,7 +218,10 @@ def _has_fallback_nodes(plan: RelayPlan) -> bool:
 
 
 def _is_on_silent_node(pod: Pod, plan: RelayPlan) -> bool:
-    """Return whether its kubelet has reported nothing. The scheduler uses a dead node for most of a minute."""
+    """Return whether the pod's kubelet has reported nothing, and another database node is available.
+
+    The scheduler keeps using a dead node for most of a minute.
+    """
     is_taken_up = "containerStatuses" in pod.document["status"] or pod.phase != "Pending"
     return bool(pod.node and not is_taken_up and plan.database_nodes - {pod.node})
 

@@ -1,4 +1,4 @@
-"""What a run needs to know about pods that come and go: whose an address is, their logs, and their Events."""
+"""Tracks pods during a run, even as they are replaced: their addresses, their logs and their Events."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ EVENTS_TIMEOUT_S: Final = 8.0
 PATRONI: Final = "patroni"
 
 WATCHES: Final[dict[Path, RunWatch]] = {}
-"""Those that are running, by their lab's directory: a command may load its cluster more than once."""
+"""The active watches by lab directory. They are global because a command may load its cluster more than once."""
 
 
 class WatchedCluster(Protocol):
@@ -55,12 +55,12 @@ class WatchedCluster(Protocol):
 
 
 class RunWatch:
-    """Watches a cluster's pods for as long as one command has reserved it.
+    """Watches a cluster's pods for as long as one command has reserved the cluster.
 
     Args:
-        cluster: Whose pods to watch.
+        cluster: The cluster whose pods are watched.
         ahead_ns: How far the cluster's clock is ahead of this machine's.
-        secrets: What to hide in logs and Events.
+        secrets: Strings to redact in logs and Events.
     """
 
     def __init__(self, cluster: WatchedCluster, ahead_ns: int, secrets: Sequence[str]) -> None:
@@ -68,7 +68,7 @@ class RunWatch:
         folder = cluster.lab.folder / "pods"
         folder.mkdir(mode=0o700, exist_ok=True)
         self.addresses_file = folder / "addresses.json"
-        """The node that last had each address, as a server reports its own: see ``WorkerConfig.nodes_file``."""
+        """Maps each address, as a server reports it, to the node that last had it. See ``WorkerConfig.nodes_file``."""
         self._addresses: dict[str, str] = {}
         self._owners: dict[str, str] = {}
         nodes = cluster.attached.nodes
@@ -84,7 +84,7 @@ class RunWatch:
     @classmethod
     @contextlib.asynccontextmanager
     async def running(cls, cluster: WatchedCluster, password: str) -> AsyncIterator[None]:
-        """Watch for the length of a with block. password: from the cluster's Secret, or ""."""
+        """Watch for the duration of a with block. ``password`` is the database password to redact, or ""."""
         secrets = (password, os.environ.get("PGPASSWORD", ""))
         watch = cls(cluster, await _clock_ahead_ns(cluster), secrets)
         watch._update(await cluster.pods())
@@ -141,7 +141,10 @@ class RunWatch:
         ]
 
     def _names(self) -> dict[str, str]:
-        """Return what to call the objects whose Events are kept: the pods, and what leads to them or manages them."""
+        """Return the display names of the objects whose Events are kept.
+
+        These are the pods, their owners, the Service with its Endpoints, and the operator's resource.
+        """
         section = self._cluster.section
         others = {"Service": section.service, "Endpoints": section.service} | dict.fromkeys(
             ("Cluster", "postgresql", "PostgresCluster"), section.resource
@@ -161,7 +164,7 @@ class RunWatch:
             one for pod in pods.values() for one in pod.document["metadata"].get("ownerReferences", ())
         ):
             self._owners[f"{owner['kind']}/{owner['name']}"] = f"{owner['kind'].lower()}/{owner['name']}"
-        # An address stays after its pod is gone: a pod that was deleted by force may still commit.
+        # An address is kept after its pod is gone, because a force-deleted pod may still commit.
         attached = self._cluster.attached
         now = {f"{pod.address}/{attached.node(node).port}": node for node, pod in pods.items() if pod.address}
         if not now.items() <= self._addresses.items():

@@ -1,4 +1,7 @@
-"""Has the janitor drop the load's schema and role if Outlast dies. It runs this module with the name of the lab."""
+"""Has the janitor drop the workload's schema and role if Outlast dies.
+
+The janitor runs this module with the lab's name as its argument.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from outlast.plugins.attached.spec import LOAD_NAME
 from outlast.plugins.kubernetes import janitor
 
 PRIMARY_WAIT_S: Final = 60.0
-"""Of one attempt. The janitor repeats it for as long as a failover may take."""
+"""How long one attempt waits for a primary. The janitor retries for as long as a failover may take."""
 ATTEMPT_S: Final = 180.0
 
 
@@ -37,7 +40,7 @@ async def schema_guarded(cluster: AttachedServers) -> AsyncIterator[None]:
 
 
 async def _drop_schema(lab: str) -> None:
-    """Drop it unless another command is using the lab: that one drops it when it ends."""
+    """Drop the schema, unless another command is using the lab. That command drops it when it ends."""
 
     folder = lookup.lab_folder(lab)
     if not (folder / SCHEMA_NOTE).exists():

@@ -16,20 +16,24 @@ from outlast.plugins.kubernetes.variables import read_variables
 
 
 class SecretPassfile:
-    """Empty until ``read`` and after ``clear``. user: whose password it is; "" for whoever connects."""
+    """An in-memory password file, which is empty before ``read`` and after ``clear``.
+
+    Args:
+        user: The database user that the password is for, or "" for any user.
+    """
 
     def __init__(self, secret: str, key: str, user: str) -> None:
         self._secret, self._key, self._user = secret, key, user
         self.password = ""
-        """For hiding it in logs."""
+        """The password, which is kept so that it can be redacted from logs."""
 
     @property
     def path(self) -> str:
-        """Where this user's programs can open it, as long as this process lives."""
+        """The path at which this OS user's processes can open the file, as long as this process lives."""
         return f"/proc/{os.getpid()}/fd/{self._descriptor}"
 
     async def read(self, kubectl: Kubectl) -> None:
-        """Fill it from the Secret. Raises UnavailableError."""
+        """Load the password from the Secret. Raises UnavailableError."""
         where = f"{kubectl.namespace}/{self._secret}"
         secret = await kubectl.find("secret", self._secret)
         if secret is None:
@@ -68,14 +72,14 @@ class SecretPassfile:
 
 
 class _VariablePassfile(SecretPassfile):
-    """For a password that the pods' spec has in plain text."""
+    """A password file for a password that is a plain-text environment variable in the pods' spec."""
 
     def __init__(self, section: KubernetesSection, user: str) -> None:
         super().__init__("", section.password_variable, user)
         self._section = section
 
     async def read(self, kubectl: Kubectl) -> None:
-        """Fill it from the first pod that has the variable. Raises UnavailableError."""
+        """Load the password from the first pod that has the variable. Raises UnavailableError."""
         for document in await kubectl.items("pods", self._section.selector):
             variables = await read_variables(
                 kubectl, Pod.of(document), self._section.container, re.escape(self._key)

@@ -1,4 +1,4 @@
-"""A cluster's pods with their present addresses, for callers that reach the pod network themselves."""
+"""Lists a cluster's pods with their current addresses, for callers that can reach the pod network directly."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ KUBECTL_TIMEOUT_S: Final = TIMEOUT_S
 
 @dataclass(frozen=True, slots=True)
 class ServerPod:
-    """A pod that runs PostgreSQL. via: the argv prefix that runs a command in it."""
+    """A pod that runs PostgreSQL. ``via`` is the argv prefix that runs a command in it."""
 
     name: str
     address: str
@@ -27,9 +27,10 @@ class ServerPod:
 
 
 def server_pods(source: str) -> list[ServerPod]:
-    """Return the servers of ``k8s://NAMESPACE/CLUSTER`` in kubectl's current context, which each ``via`` then names.
+    """Return the servers of ``k8s://NAMESPACE/CLUSTER`` in kubectl's current context. Each ``via`` pins that context.
 
-    Raises ConfigError for another form, UnavailableError when kubectl fails, ClusterError for pods that are missing.
+    Raises ConfigError for a malformed URL, UnavailableError if kubectl fails, and ClusterError if pods are
+    missing.
     """
     with ThreadPoolExecutor(1) as thread:  # the caller may have an event loop of its own
         return thread.submit(asyncio.run, _server_pods(parse_source(source, {}))).result()

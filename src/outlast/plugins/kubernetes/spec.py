@@ -39,19 +39,20 @@ ObjectName = Annotated[str, PlainValidator(_object_name)]
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class KubernetesSection:
-    """Where a cluster runs in Kubernetes. An empty value means that there is no such thing.
+    """Where a cluster runs in Kubernetes. An empty value means that the cluster has no such object.
 
     Attributes:
-        context: The kubeconfig's context. Every call of kubectl names it.
-        server: The URL of the API server that the context led to at attach. Another is refused.
+        context: The kubeconfig context. It is passed to every kubectl call.
+        server: The URL of the context's API server when the cluster was attached. Any other server is rejected.
         resource: The name of the operator's custom resource.
         selector: The label selector of the database pods.
-        container: The container of PostgreSQL; by default a pod's first.
+        container: The PostgreSQL container. The default is a pod's first container.
         role_label: The label that holds a pod's role.
-        service: The Service that leads to the primary.
+        service: The Service that routes to the primary.
         secret: The Secret that holds the password of ``user`` under ``password_key``.
-        password_variable: Without a Secret, the variable of the pods' spec that holds the password.
-        relay_image: An image with Python 3.9 or newer; by default the cluster's own if that has it.
+        password_variable: The environment variable in the pods' spec that holds the password, if no Secret
+            does.
+        relay_image: An image with Python 3.9 or newer. The default is the database's image, if that has Python.
         drain_may_affect: The other databases whose node a drain may cordon, as NAMESPACE/NAME, or "*" for any.
     """
 
@@ -128,7 +129,7 @@ class KubernetesSpec(AttachedSpec):
 
     @property
     def manager_name(self) -> str:
-        """Its manager, or else the operator that moves its primary."""
+        """The name of the cluster manager, or else of the operator that performs failovers."""
         return self.manager if self.attachment else self.kubernetes.operator
 
     @property

@@ -1,4 +1,4 @@
-"""Who moves the primary of a cluster in Kubernetes."""
+"""Chooses the client that performs switchovers for a cluster in Kubernetes."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ BY_RESOURCE: Final[dict[str, type[ResourceManager]]] = {
     "crunchy": CrunchyManager,
     "percona": PerconaManager,
 }
-"""The operators that are asked through their resource."""
+"""The operators that take switchover requests through their custom resource."""
 
 
 def primary_manager(cluster: KubernetesCluster) -> PrimaryManager | None:
-    """Return the client of the cluster's manager, whose APIs are reached through the relay, or of its operator."""
+    """Return a client for the cluster's manager, or else for its operator, or None if it has neither.
+
+    The manager's API is reached through the relay.
+    """
     section, attached = cluster.section, cluster.attached
     if attached.attachment is not None:
         secrets = PodApiSecrets(cluster.kubectl, section.container, cluster.pods, attached.tls)

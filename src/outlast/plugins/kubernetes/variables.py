@@ -16,7 +16,12 @@ from outlast.plugins.kubernetes.pod import Pod
 
 @dataclass(frozen=True, slots=True)
 class PodVariable:
-    """One variable. secret, key: where its value is kept, if in a Secret. value: None if it has not been read."""
+    """An environment variable of a container.
+
+    Attributes:
+        value: The value, or None if it has not been read.
+        secret: The Secret that holds the value under ``key``, if the value comes from one.
+    """
 
     name: str
     value: str | None = field(default=None, repr=False)
@@ -40,7 +45,7 @@ class Variables(dict[str, PodVariable]):
 def stated_variables(
     pod: Pod, container: Mapping[str, Any], sources: Mapping[tuple[str, str], Mapping[str, str]] | None = None
 ) -> Variables:
-    """Return a container's variables. sources: the content of Secrets and ConfigMaps, by kind and name."""
+    """Return a container's variables. ``sources`` has the content of Secrets and ConfigMaps, by kind and name."""
     found, sources = Variables(), sources or {}
     for entry in container.get("envFrom") or ():
         for kind, name in _references(entry, "Ref"):
@@ -71,10 +76,11 @@ def stated_variables(
 
 
 async def read_variables(kubectl: Kubectl, pod: Pod, container: str, wanted: str) -> Variables:
-    """Return a container's variables with the values that Secrets and ConfigMaps give, as far as they can be read.
+    """Return a container's variables, including the values from the Secrets and ConfigMaps that are readable.
 
     Args:
-        wanted: A regular expression for the names that matter. No Secret is read only for another variable.
+        wanted: A regular expression for the names of interest. A Secret that only other ``env`` entries refer
+            to is not read.
     """
     spec = pod.container(container)
     references = {one for entry in spec.get("envFrom") or () for one in _references(entry, "Ref")}

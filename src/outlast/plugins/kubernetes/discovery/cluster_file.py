@@ -1,4 +1,4 @@
-"""Turns what was found into the content of a cluster's file, and merges that with an earlier file."""
+"""Builds a cluster file from what was discovered, and merges it with the file from an earlier attach."""
 
 from __future__ import annotations
 
@@ -43,11 +43,11 @@ SecondT = TypeVar("SecondT")
 
 
 async def locate(request: PlatformRequest) -> KubernetesSpec:
-    """Return the cluster that a URL names, as far as the API server shows it. Raises OutlastError."""
+    """Discover the cluster that a URL refers to, using only the API server. Raises OutlastError."""
     source = parse_source(request.url, request.options)
     name = request.name or as_name(source.cluster)
     earlier = request.earlier(name)
-    # A selector is what makes a name mean these pods, so it is kept only for the same name.
+    # The earlier selector defines which pods a cluster name refers to, so it is reused only for the same name.
     if (
         isinstance(earlier, KubernetesSpec)
         and earlier.name == source.cluster
@@ -99,7 +99,7 @@ async def locate(request: PlatformRequest) -> KubernetesSpec:
 async def _examine(
     kubectl: Kubectl, group: PodGroup, options: Mapping[str, str]
 ) -> tuple[Layout, DatabaseLogin, dict[str, Any]]:
-    """Return a cluster's layout, its login, and the keys of its section that depend on them."""
+    """Return a cluster's layout, its login, and the keys of the ``kubernetes`` section that depend on them."""
     container = _container(group, options.get("container"))
     layout = await group.kind.layout(kubectl, group, container, options.get("user", ""))
     selector = options.get("selector") or ",".join(f"{key}={value}" for key, value in layout.selector.items())
@@ -172,7 +172,7 @@ def _require_same(earlier: KubernetesSpec, server: str, namespace: str, group: P
 
 
 def _earlier_options(earlier: KubernetesSpec, stated: Mapping[str, str]) -> dict[str, str]:
-    """Return the choices in a cluster's file as options. A stated user or Secret replaces the whole login."""
+    """Convert the earlier file's settings to options. A new ``user`` or ``secret`` discards the earlier login."""
     section = earlier.kubernetes
     options = {
         "container": section.container,
@@ -186,7 +186,7 @@ def _earlier_options(earlier: KubernetesSpec, stated: Mapping[str, str]) -> dict
 
 
 def _with_edits(found: dict[str, Any], earlier: AttachedSpec, *, keep_name: bool) -> dict[str, Any]:
-    """Return the keys that were found with the other keys of the earlier file, and with its names for the nodes."""
+    """Merge the discovered keys with the earlier file's other keys, and keep the earlier names of the nodes."""
     kept = {
         one.name: getattr(earlier, one.name) for one in fields(AttachedSpec) if one.name not in _DISCOVERED
     }

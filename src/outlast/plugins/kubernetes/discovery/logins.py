@@ -24,9 +24,9 @@ _PASSWORD_KEYS: Final = ("password", "superuser-password", "postgres-password", 
 async def choose_login(
     kubectl: Kubectl, logins: Sequence[DatabaseLogin], options: Mapping[str, str]
 ) -> DatabaseLogin:
-    """Return the first of a cluster's logins that exists and fits the options, with its user and its database.
+    """Return the first login that exists and matches the options, with its user and database filled in.
 
-    Raises ConfigError and UnavailableError for a Secret that cannot be used.
+    Raises ConfigError or UnavailableError for a Secret that cannot be used.
     """
     user = options.get("user", "")
     if "secret" in options:
@@ -85,7 +85,7 @@ async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[DatabaseLogin]
 
 
 def _completed(login: DatabaseLogin, values: Mapping[str, str]) -> DatabaseLogin:
-    """Return a login with the user and the database that its Secret names. Raises ConfigError without a password."""
+    """Fill in a login's user and database from its Secret. Raises ConfigError if the password key is missing."""
     if login.key not in values:
         raise ConfigError(
             f"the Secret {login.secret} has no key {login.key} (available keys: "

@@ -23,13 +23,13 @@ from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 from outlast.plugins.kubernetes.variables import readable
 
 KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Percona(), Crunchy(), Zalando(), PlainPatroni())
-"""The first that recognises a pod has it, so plain Patroni comes after the operators that run Patroni."""
+"""A pod belongs to the first kind that recognises it, so plain Patroni follows the operators that run Patroni."""
 LISTED_MAX: Final = 12
 _SELECT: Final = "specify one of these clusters, or select its pods with --selector LABEL=VALUE"
 
 
 async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
-    """Return the pods and the resource of a cluster. Raises ClusterError, with what there is, unless one matches."""
+    """Return a cluster's pods and resource. Unless exactly one matches, raise a ClusterError that lists candidates."""
     selector = source.options.get("selector", "")
     pods = await _lasting_pods(kubectl, selector)
     groups = _groups(pods)
@@ -52,7 +52,7 @@ async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
 
 
 async def _lasting_pods(kubectl: Kubectl, selector: str, *options: str) -> list[Pod]:
-    """Return the pods without those of jobs, those that have finished, and Outlast's own."""
+    """Return the matching pods, except for Job pods, finished pods and Outlast's own pods."""
     pods = sorted(
         map(Pod.of, await kubectl.items("pods", selector, *options)),
         key=lambda pod: (len(pod.name), pod.name),
@@ -74,10 +74,10 @@ def _groups(pods: Sequence[Pod]) -> list[PodGroup]:
         key = next(((kind, name) for kind in KINDS if (name := kind.cluster_of(pod))), None)
         if key is None:
             others.append(pod)
-        else:  # each group of Citus has a primary of its own
+        else:  # each Citus group has its own primary
             by_owner[owner_of(pod)] = group = (*key, pod.labels.get("citus-group", ""))
             found[group].append(pod)
-    for pod in others:  # one that has not started yet may show no sign but its StatefulSet
+    for pod in others:  # a pod that has not started yet may be recognisable only by its StatefulSet
         if owner_of(pod)[0] == "StatefulSet" and owner_of(pod) in by_owner:
             found[by_owner[owner_of(pod)]].append(pod)
     return [
@@ -86,7 +86,7 @@ def _groups(pods: Sequence[Pod]) -> list[PodGroup]:
 
 
 def _also_called(group: PodGroup, name: str) -> bool:
-    """Return whether a name is that of a StatefulSet of plain Patroni, or a label's value on all its pods."""
+    """Return whether a name is an alias of a cluster without an operator: its pods' owner or a common label value."""
     return not group.kind.resource_type and (
         any(owner_of(pod)[1] == name for pod in group.pods)
         or all(name in pod.labels.values() for pod in group.pods)
@@ -128,6 +128,6 @@ def _described(groups: Sequence[PodGroup]) -> str:
 
 
 def listed_names(names: Sequence[str]) -> str:
-    """Return names for a message, the first few if there are many."""
+    """Join names for a message. A list that is longer than ``LISTED_MAX`` is truncated."""
     more = [f"and {len(names) - LISTED_MAX} more"] if len(names) > LISTED_MAX else []
     return ", ".join([*names[:LISTED_MAX], *more])

@@ -1,4 +1,4 @@
-"""Chooses the Service that leads to the primary."""
+"""Chooses the Service that routes to the primary."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ Service = Mapping[str, Any]
 
 
 async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str | None) -> tuple[str, int]:
-    """Return a Service's name and port; the name is "" if there is none. Raises ConfigError for a stated one."""
+    """Return the name and port of the primary's Service. The name is "" if there is no such Service.
+
+    Raises ConfigError if the Service that the user specified in ``stated`` cannot be used.
+    """
     if stated == "":
         return "", layout.port
     services = {one["metadata"]["name"]: one for one in await kubectl.items("services")}
@@ -81,7 +84,7 @@ def _ports(service: Service) -> Sequence[Mapping[str, Any]]:
 
 
 def _port(service: Service, server_port: int) -> int | None:
-    """Return the port of a Service that leads to PostgreSQL's."""
+    """Return the Service port that routes to PostgreSQL, or None."""
     ports = _ports(service)
     by_number = (one for one in ports if server_port in (one.get("targetPort"), one["port"]))
     by_name = (one for one in ports if f"{one.get('targetPort')}".startswith(("postgres", "pg")))

@@ -1,4 +1,4 @@
-"""What the user says of a cluster in Kubernetes: the URL, and the options in its query or on the command line."""
+"""Parses a ``k8s://`` URL and its options, which come from the URL's query or from the command line."""
 
 from __future__ import annotations
 
@@ -29,20 +29,20 @@ _OPTIONS: Final[Mapping[str, tuple[str, str]]] = {
 
 @dataclass(frozen=True, slots=True)
 class KubernetesSource:
-    """A cluster as the user names it. options: those that were given, by their names without dashes in front."""
+    """A cluster as the user specified it. ``options`` has the given options, by name without the leading dashes."""
 
     namespace: str
     cluster: str
     options: Mapping[str, str]
 
     async def kubectl(self) -> Kubectl:
-        """Return a client that is pinned to the stated context, or else to the current one. Raises KubectlError."""
+        """Return a client that is pinned to the specified context, or else to the current one. Raises KubectlError."""
         context = self.options.get("context") or await Kubectl("", "").run("config", "current-context")
         return Kubectl(context.rstrip("\n"), self.namespace)
 
 
 def parse_source(url: str, flags: Mapping[str, str]) -> KubernetesSource:
-    """Return what a URL and the command line's options say. Raises ConfigError."""
+    """Parse a URL and merge its query with the command-line options. Raises ConfigError."""
     path, _, query = url.removeprefix(KUBERNETES).partition("?")
     named = re.fullmatch(rf"([a-z0-9](?:[a-z0-9-]{{0,61}}[a-z0-9])?)/({_NAME})/?", path)
     if named is None:

@@ -20,7 +20,7 @@ OWN_TRIGGER: Final = f"{GROUP}/trigger-switchover"
 
 
 class Percona(Crunchy):
-    """Version 2.3 and newer. The pods of older versions cannot be told from Crunchy's."""
+    """Percona's operator, version 2.3 and newer. The pods of older versions are indistinguishable from Crunchy's."""
 
     operator = "percona"
     title = "Percona"
@@ -33,7 +33,7 @@ class Percona(Crunchy):
 
 
 class PerconaManager(CrunchyManager):
-    """Makes Crunchy's request in the PerconaPGCluster."""
+    """Requests a switchover as for Crunchy, but in the PerconaPGCluster resource."""
 
     kind = Percona()
     system_id_path = "status.patroni.status.systemIdentifier"
@@ -48,7 +48,7 @@ class PerconaManager(CrunchyManager):
             )
 
     async def _is_done(self, trigger: str, leader: Pod) -> bool:
-        """Older versions do not show Patroni's status in their resource, so a new primary counts too."""
+        """Also accept a new primary as completion, because older versions omit Patroni's status from the resource."""
         pods = (await self._pods()).values()
         has_moved = any(pod.role in PRIMARY_ROLES and pod.name != leader.name for pod in pods)
         return has_moved or await super()._is_done(trigger, leader)

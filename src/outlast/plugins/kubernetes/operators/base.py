@@ -1,4 +1,4 @@
-"""What discovery asks of each kind of cluster."""
+"""The interface that each kind of cluster implements for discovery."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ class DatabaseLogin:
 
     Attributes:
         secret: The Secret that holds the password under ``key``.
-        variable: The variable of the pod's spec that holds the password, if no Secret does.
-        optional: Whether the Secret may well not exist, so that the next login is tried.
+        variable: The environment variable in the pod's spec that holds the password, if no Secret does.
+        optional: Whether the Secret may be missing, in which case the next login is tried.
     """
 
     user: str = ""
@@ -36,11 +36,11 @@ class Layout:
     """How a cluster is set up.
 
     Attributes:
-        logins: The most privileged first.
-        services: The usual names of the Service that leads to the primary.
-        primary_roles: Further values of the role label that mark the primary.
+        logins: The possible logins, with the most privileged first.
+        services: The usual names of the Service that routes to the primary.
+        primary_roles: Additional values of the role label that mark the primary.
         api: The URL of the manager's API with ``{pod}`` for the host, or "" if Outlast does not use one.
-        managed: The manager, the synchronous mode and the outage that the timeouts allow.
+        managed: The manager, the synchronous mode and the downtime that the timeouts allow.
     """
 
     selector: Mapping[str, str]
@@ -55,7 +55,7 @@ class Layout:
 
 @dataclass(frozen=True, slots=True)
 class PodGroup:
-    """The database pods of one cluster. resource: the operator's, or empty if it cannot be read."""
+    """The database pods of one cluster. ``resource`` is the operator's custom resource, or empty if unavailable."""
 
     kind: ClusterKind
     name: str
@@ -86,7 +86,7 @@ class ClusterKind(ABC):
 
     @abstractmethod
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return how a cluster is set up. user: the one that was asked for, or ""."""
+        """Return how a cluster is set up. ``user`` is the database user that was requested, or ""."""
 
 
 def dig(document: Mapping[str, Any], path: str, default: Any = None) -> Any:

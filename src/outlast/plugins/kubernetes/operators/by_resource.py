@@ -1,4 +1,4 @@
-"""The part of a manager's client that is the same for operators which are asked through their resource."""
+"""The base class for operators that take switchover requests through their custom resource."""
 
 from __future__ import annotations
 
@@ -20,15 +20,17 @@ PATCH_ATTEMPTS: Final = 5
 
 
 class ResourceManager(ABC):
-    """A ``PrimaryManager``. The leader is read from the pods' labels, which needs no right to the resource.
+    """A ``PrimaryManager`` that works through an operator's custom resource.
+
+    The primary is identified by the pods' labels, which requires no permission to read the resource.
 
     Args:
         resource: The name of the cluster's resource.
         pods: Returns the pods of the attached nodes, by node.
 
     Attributes:
-        subresource: What a switchover patches, or "" for the resource itself.
-        system_id_path: Where the resource shows PostgreSQL's system identifier.
+        subresource: The subresource that a switchover patches, or "" for the resource itself.
+        system_id_path: The dotted path of PostgreSQL's system identifier in the resource.
     """
 
     kind: ClusterKind
@@ -51,11 +53,11 @@ class ResourceManager(ABC):
         return WantedLeader(leaders[0] if len(leaders) == 1 else None)
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Note the servers' identifier. Only a switchover touches the resource, and it compares them then."""
+        """Record the servers' system identifiers. A switchover compares them with the resource when it reads it."""
         self._system_ids = {server.system_id for server in servers.values()} - {""}
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Ask the operator for another primary. Raises ClusterError, and UnavailableError if that is denied."""
+        """Request a switchover. Raises ClusterError, or UnavailableError if Kubernetes denies the request."""
         pods = await self._pods()
         ready = {
             node: pod for node, pod in pods.items() if node != leader and pod.ready and not pod.terminating
@@ -83,7 +85,7 @@ class ResourceManager(ABC):
         """Ask for the switchover. The caller has proved that the target is caught up."""
 
     async def _read(self) -> dict[str, Any]:
-        """Return the resource. Raises WrongTargetError if it is that of other servers."""
+        """Return the resource. Raises WrongTargetError if its system identifier differs from that of the servers."""
         resource = await self._kubectl.get(self.kind.resource_type, self._resource)
         shown = dig(resource, self.system_id_path)
         if shown and self._system_ids - {shown}:
@@ -99,7 +101,8 @@ class ResourceManager(ABC):
             f"--patch={json.dumps({**patch, 'metadata': metadata})}",
             f"--subresource={self.subresource}",
         ]
-        # Given a name instead of the object, kubectl first reads the subresource, which is one more right.
+        # Given a name instead of an object, kubectl first reads the subresource, which needs another
+        # permission.
         named = {"apiVersion": read["apiVersion"], "kind": read["kind"], "metadata": {"name": self._resource}}
         try:
             await self._kubectl.run(

@@ -27,7 +27,7 @@ PROMOTION_S: Final = 10
 
 
 class CloudNativePG(ClusterKind):
-    """Without ``enableSuperuserAccess`` there is only the Secret of the application's user."""
+    """CloudNativePG clusters. Without ``enableSuperuserAccess``, the superuser has no Secret."""
 
     operator = "cloudnative-pg"
     title = "CloudNativePG"
@@ -38,11 +38,10 @@ class CloudNativePG(ClusterKind):
         return pod.labels.get(_CLUSTER, "") if _INSTANCE.items() <= pod.labels.items() else ""
 
     def container_of(self, pod: Pod) -> str:
-        """Return the container postgres."""
         return "postgres"
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return what the resource states, or else the operator's defaults."""
+        """Return the layout from the resource, falling back to the operator's defaults."""
         spec = dig(group.resource, "spec", {})
         is_old = any("role" in pod.labels and _ROLE not in pod.labels for pod in group.pods)
         return Layout(
@@ -75,27 +74,31 @@ def _sync_policy(spec: Mapping[str, Any]) -> SyncPolicy:
         if stated.get("method") == "any":
             return SyncPolicy("quorum", stated.get("number", 1), is_strict)
         return SyncPolicy("strict" if is_strict else "on", stated.get("number", 1), is_strict)
-    if standbys := spec.get("maxSyncReplicas"):  # the older keys give way when too few standbys are ready
+    if standbys := spec.get("maxSyncReplicas"):  # these older keys are never strict
         return SyncPolicy("quorum", standbys, False)
     return SyncPolicy("off", 0, False)
 
 
 def _outage_s(spec: Mapping[str, Any]) -> float:
-    """A deleted primary refuses new connections during its smart shutdown; a lost node must first be noticed."""
+    """Return the downtime that the operator's timeouts allow.
+
+    It covers the slower of two cases: a deleted primary refuses new connections during its smart shutdown, and
+    a lost node must first be detected.
+    """
     shutdown_s = min(spec.get("smartShutdownTimeout", 180), spec.get("stopDelay", 1800))
     waits_s = spec.get("failoverDelay", 0) + dig(spec, "primaryLease.leaseDurationSeconds", 15)
     return float(max(shutdown_s, NODE_LOSS_S) + waits_s + PROMOTION_S)
 
 
 class CloudNativeManager(ResourceManager):
-    """Names another primary in the resource's status. The spec is not changed, so there is nothing to undo."""
+    """Requests a switchover through the resource's status. The spec is not changed, so there is nothing to undo."""
 
     kind = CloudNativePG()
     subresource = "status"
     system_id_path = "status.systemID"
 
     async def sync_policy(self) -> SyncPolicy:
-        """Return what the resource states. Raises OSError if it cannot be read."""
+        """Return the synchronous replication policy in the resource. Raises OSError if it cannot be read."""
         try:
             return _sync_policy((await self._kubectl.get(self.kind.resource_type, self._resource))["spec"])
         except KubectlError as error:

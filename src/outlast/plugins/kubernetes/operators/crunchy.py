@@ -1,4 +1,4 @@
-"""Crunchy Data's operator. Its pods run Patroni, and the operator asks that for a switchover when it is told to.
+"""Crunchy Data's operator. Its pods run Patroni, and the operator passes switchover requests on to Patroni.
 
 Sources: its documentation, "Administrative Tasks" and "User Management", and its CRD reference.
 """
@@ -44,7 +44,7 @@ _DATABASE: Final = {f"{PREFIX}/data": "postgres"}
 
 
 class Crunchy(ClusterKind):
-    """Each user in the resource has a Secret; without any there is one that is named after the cluster."""
+    """Crunchy clusters. Each user in the resource has a Secret. The default user is named after the cluster."""
 
     operator: Operator = "crunchy"
     title = "Crunchy"
@@ -55,11 +55,10 @@ class Crunchy(ClusterKind):
         return pod.labels.get(_CLUSTER, "") if _DATABASE.items() <= pod.labels.items() else ""
 
     def container_of(self, pod: Pod) -> str:
-        """Return the container database."""
         return "database"
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return what the resource states, or else what the pods and Patroni's configuration show."""
+        """Return the layout from the resource, the pods and Patroni's configuration."""
         listed = sorted(dig(group.resource, "spec.users", ()), key=_lacks_superuser)
         names = [one["name"] for one in listed] or (
             [group.name] if group.resource else ["postgres", group.name]
@@ -80,7 +79,7 @@ class Crunchy(ClusterKind):
                 )
                 for name in (*names, *filter(None, [user]))
             ],
-            services=(scope,),  # NAME-primary is headless, and leads to this one
+            services=(scope,),  # NAME-primary is headless, and points to this Service
             managed=patroni_settings(await stored_settings(kubectl, scope) or _settings(group.resource)),
         )
 
@@ -100,7 +99,10 @@ def _settings(resource: Mapping[str, Any]) -> Mapping[str, Any] | None:
 
 
 class CrunchyManager(ResourceManager):
-    """Enables switchovers in the spec and sets the annotation, then takes both back, also if Outlast dies."""
+    """Requests a switchover by enabling it in the spec and setting the trigger annotation.
+
+    Both changes are reverted afterwards, even if Outlast dies.
+    """
 
     checks_lag = True
     kind = Crunchy()
@@ -108,7 +110,7 @@ class CrunchyManager(ResourceManager):
     _done_path = "status.patroni.switchover"
 
     async def sync_policy(self) -> SyncPolicy:
-        """Return what Patroni's configuration states. Raises OSError if it cannot be read."""
+        """Return the synchronous replication policy from Patroni's configuration. Raises OSError if unreadable."""
         try:
             policy = patroni_settings(await stored_settings(self._kubectl, f"{self._resource}-ha")).sync
         except KubectlError as error:
@@ -156,13 +158,14 @@ class CrunchyManager(ResourceManager):
             )
 
     def _undo_arguments(self, resource: Mapping[str, Any], trigger: str) -> list[str]:
-        """Return kubectl's arguments that take a request back. They fail unless the request is still this one."""
+        """Return the kubectl arguments that revert a request. The patch fails if the trigger has changed since."""
         before = dig(resource, "spec.patroni.switchover")
         earlier = dig(resource, "metadata.annotations", {}).get(TRIGGER)
         if earlier and dig(before or {}, "enabled"):
             if earlier != dig(resource, self._done_path):
                 raise ClusterError(f"the operator has not finished the switchover requested by {TRIGGER}")
-            # The status will hold our value, and the operator would take the earlier one for a new request.
+            # The status will hold Outlast's trigger, so the operator would treat the earlier one as a new
+            # request.
             LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
             earlier = None
         annotation = "/metadata/annotations/" + TRIGGER.replace("/", "~1")
@@ -183,7 +186,7 @@ class CrunchyManager(ResourceManager):
         ]
 
     async def _restore(self, arguments: list[str], undo: janitor.Undo) -> None:
-        """Take the request back. If Kubernetes does not answer, the janitor goes on trying when Outlast ends."""
+        """Revert the request. If that fails, the janitor keeps retrying after Outlast exits."""
         try:
             if arguments:
                 await self._kubectl.run(*arguments)

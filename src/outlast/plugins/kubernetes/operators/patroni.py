@@ -1,4 +1,4 @@
-"""Patroni without an operator, and pods of which nothing is known but that the user selected them.
+"""Recognises Patroni without an operator, and unrecognised pods that the user selected with ``--selector``.
 
 Sources: Patroni documentation, "Using Patroni with Kubernetes" and "Environment Configuration Settings".
 """
@@ -38,12 +38,12 @@ _LOGINS: Final = (
     ("POSTGRES_PASSWORD", "POSTGRES_USER"),
     ("PGPASSWORD", "PGUSER"),
 )
-"""The variables in which images take a password, each with the user's variable. The default user is postgres."""
+"""The (password, user) pairs of environment variables that images accept. The default user is postgres."""
 _WANTED: Final = "|".join(
     (*(name for pair in _LOGINS for name in pair if name), r"PATRONI_.*(LABELS?|SCOPE|LISTEN)")
 )
 _CHANGING: Final = re.compile(r"hash|revision|version|chart|pod-name|pod-index|role|topology\.")
-"""Labels that differ in a pod's replacement, or after a failover."""
+"""Matches labels whose values can change when a pod is replaced or after a failover."""
 
 
 class SelectedPods(ClusterKind):
@@ -52,7 +52,7 @@ class SelectedPods(ClusterKind):
     title = "pods"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Recognise none."""
+        """Return "": plain pods have no cluster name."""
         return ""
 
     def container_of(self, pod: Pod) -> str:
@@ -61,7 +61,7 @@ class SelectedPods(ClusterKind):
         return str(best["name"])
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return what the labels and variables show."""
+        """Derive the layout from the pods' labels and environment variables."""
         return _common_layout(
             group, container, await read_variables(kubectl, group.pods[0], container, _WANTED)
         )
@@ -88,7 +88,7 @@ class PlainPatroni(SelectedPods):
         )
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return what Patroni's variables and annotations show."""
+        """Derive the layout from Patroni's environment variables and annotations."""
         pod = next((pod for pod in group.pods if _status(pod)), group.pods[0])
         variables = await read_variables(kubectl, pod, container, _WANTED)
         scope = variables.text("PATRONI_SCOPE", "SCOPE") or group.name
@@ -122,7 +122,7 @@ class PlainPatroni(SelectedPods):
 
 
 async def stored_settings(kubectl: Kubectl, scope: str) -> Mapping[str, Any] | None:
-    """Return the dynamic configuration that Patroni keeps in Kubernetes; None if it is elsewhere, or denied."""
+    """Return Patroni's dynamic configuration from Kubernetes, or None if it is stored elsewhere or unreadable."""
     name = f"{scope}-config"
     for one in await asyncio.gather(*(readable(kubectl, kind, name) for kind in ("endpoints", "configmap"))):
         if settings := _annotation(one or {}, "config"):
@@ -131,7 +131,7 @@ async def stored_settings(kubectl: Kubectl, scope: str) -> Mapping[str, Any] | N
 
 
 def patroni_settings(settings: Mapping[str, Any] | None) -> Discovered:
-    """Return the synchronous mode and the outage that a dynamic configuration gives, if it is known."""
+    """Derive the synchronous mode and the allowed downtime from a dynamic configuration, if there is one."""
     found = Discovered()
     if settings is not None:
         ATTACHMENTS[PATRONI].read_settings(settings, found)
@@ -191,7 +191,7 @@ def _scope_label(variables: Variables) -> str:
 
 
 def _status(pod: Pod) -> Mapping[str, Any]:
-    """Return what Patroni has written about its member into the pod, if Kubernetes is its DCS."""
+    """Return the member status from the pod's annotation. Patroni writes it only if Kubernetes is its DCS."""
     status = _annotation(pod.document, "status")
     return status if "api_url" in status else {}
 

@@ -16,7 +16,7 @@ from outlast.plugins.kubernetes.variables import stated_variables
 
 
 class Zalando(PlainPatroni):
-    """The operator's labels and the names of its Secrets can be configured; its pods' variables show them."""
+    """Zalando clusters. Labels and Secret names are configurable, so they are read from the pods' variables."""
 
     operator = "zalando"
     title = "Zalando"
@@ -30,7 +30,6 @@ class Zalando(PlainPatroni):
         return pod.labels.get("cluster-name", "") if pod.labels.get("application") == "spilo" else ""
 
     def container_of(self, pod: Pod) -> str:
-        """Return the container postgres."""
         return str(pod.container("postgres")["name"])
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
