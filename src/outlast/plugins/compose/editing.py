@@ -39,14 +39,14 @@ class ComposeEditor(ConfigEditor):
                 yield with_variables(sources, change, variables)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """The image may keep the configuration of an existing data directory."""
+        """Return the steps that apply the change, and a check: an existing data directory may keep its settings."""
         return [RECREATE, "Check the result on the primary: SHOW synchronous_standby_names;"]
 
 
 def with_variables(
     sources: Sequence[Source], change: SettingsChange, variables: Mapping[str, JsonValue]
 ) -> Texts:
-    """Return the files with variables set in each service that the import took as a node."""
+    """Return the files' texts with the variables set in each service that was imported as a node."""
     nodes = {(at.file, at.line) for at in change.origins.get(("nodes",), ())}
     texts = {}
     for source in sources:
@@ -62,7 +62,7 @@ def with_variables(
 
 
 def _entry(source: Source, service: str, variable: str, value: str) -> dict[Path, JsonValue]:
-    """An environment is a mapping, or a list of NAME=VALUE."""
+    """Return the edit that sets a variable. ``environment`` can be a mapping or a list of NAME=VALUE."""
     path = ("services", service, "environment")
     environment = as_mapping(as_mapping(source.yaml().data.get("services")).get(service)).get("environment")
     if not isinstance(environment, list):

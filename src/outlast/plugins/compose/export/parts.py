@@ -1,4 +1,4 @@
-"""What a Compose project is put together from: containers, files, and the passwords and packages that they need."""
+"""The building blocks of an exported Compose project: containers, files, passwords and packages."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import quote
 
 POSTGRES_MAJOR: Final = 15
-"""What Debian 12 has."""
+"""The PostgreSQL version that Debian 12 ships."""
 
 IMAGE: Final = "outlast-compose"
-"""The image of a container that runs the project's own. Each project appends a suffix of its own."""
+"""The base name of the image that the project builds. Each project appends a unique suffix."""
 
 CONFIG: Final = "/etc/outlast"
 HOME: Final = "/var/lib/postgresql"
-"""The home of the user postgres, as whom every program runs."""
+"""The home directory of the postgres user, which runs every program."""
 
 DATA: Final = f"{HOME}/data"
 DCS_DATA: Final = "/srv/etcd"
@@ -33,7 +33,7 @@ _NOT_HERE: Final = (
     *("logging_collector", "log_directory", "log_filename", "log_file_mode"),
     *("include", "include_dir", "include_if_exists", "unix_socket_directories"),
 )
-"""Parameters that are about a lab's folders. A container's server logs for ``docker logs``."""
+"""Parameters that refer to a lab's directories, and are not exported. In a container, logs go to ``docker logs``."""
 
 Container: TypeAlias = dict[str, object]
 """A service of the Compose file."""
@@ -41,10 +41,14 @@ Container: TypeAlias = dict[str, object]
 
 @dataclass(frozen=True, slots=True)
 class Parts:
-    """What a system, or what watches it, brings to a project.
+    """The parts that a system, or its monitoring, contributes to a project.
 
-    files: by their path in the project. passwords: their names in the environment, by role; packages: Debian's.
-    coverage: the settings that it holds. build_steps: lines of the Dockerfile, run as root after the packages.
+    Attributes:
+        files: The content of each file, by its path in the project.
+        passwords: The name of the environment variable that holds each role's password.
+        packages: The Debian packages to install.
+        coverage: The settings that these parts export.
+        build_steps: Dockerfile lines, which run as root after the packages are installed.
     """
 
     containers: Mapping[str, Container]
@@ -57,11 +61,12 @@ class Parts:
 
 @dataclass(frozen=True, slots=True)
 class ComposeExport:
-    """How a system is written as a Compose project.
+    """How a system is exported as a Compose project.
 
     Attributes:
-        parts: Returns its parts, with a container for each node. It gets the password variables of further roles.
-        service: The kind of service that its parts include.
+        parts: Returns the system's parts, with a container for each node. Its second argument has the password
+            variables of additional roles.
+        service: The kind of service that those parts include, if any.
     """
 
     parts: Callable[[ClusterSpec, Mapping[str, str]], Parts]
@@ -81,9 +86,11 @@ def container(
     ports: Mapping[int, int | None],
     folder: str | None = None,
 ) -> Container:
-    """Return a member's container.
+    """Return the Compose service for a member.
 
-    ports: the published port by the container's own; None publishes it at a free one. folder: what outlives it.
+    Args:
+        ports: The published port for each container port. None publishes it on a free port.
+        folder: A directory to keep on a named volume, so that it outlives the container.
     """
     return {
         "image": IMAGE,
@@ -103,7 +110,7 @@ def server(
     passwords: Mapping[str, str],
     folder: str = HOME,
 ) -> Container:
-    """Return the container of a PostgreSQL server, or of what speaks as one at the first of its ports."""
+    """Return the Compose service for a PostgreSQL server or proxy. The health check uses the first port."""
     port = next(iter(ports))
     return {
         **container(member, command, ports, folder),
@@ -113,12 +120,16 @@ def server(
 
 
 def escaped(text: str) -> str:
-    """Return text in which Compose interpolates no variable."""
+    """Escape dollar signs, so that Compose does not interpolate variables in the text."""
     return text.replace("$", "$$")
 
 
 def published(spec: ClusterSpec, name: str, targets: Mapping[str, int]) -> dict[int, int | None]:
-    """Return a member's ports as ``container`` takes them. targets: its own ports by purpose, "" for the main one."""
+    """Return a member's ports in the form that ``container`` takes.
+
+    Args:
+        targets: The container's ports by purpose. The main port has the purpose "".
+    """
     return {
         port: spec.ports.get(f"{name}/{purpose}" if purpose else name) for purpose, port in targets.items()
     }
@@ -135,9 +146,12 @@ def script(name: str, package: str = __package__) -> str:
 
 
 def roles_sql(passwords: Mapping[str, str], more: Sequence[str] = (), spec: ClusterSpec | None = None) -> str:
-    """Return what psql makes roles with, whose passwords the environment has, and the database of spec with its owner.
+    """Return a psql script that creates the roles, with passwords from the environment.
 
-    more: statements between the two.
+    Args:
+        passwords: The name of the environment variable that holds each role's password.
+        more: Statements to run after the roles are created and before the database is.
+        spec: If this is given, the script also grants pg_monitor and creates the application's database.
     """
     lines = [f"\\getenv {variable} {variable}" for variable in passwords.values()]
     for role, variable in passwords.items():
@@ -154,7 +168,7 @@ def roles_sql(passwords: Mapping[str, str], more: Sequence[str] = (), spec: Clus
 
 
 def password_script(passwords: Mapping[str, str]) -> str:
-    """Return the script that the others read first: it writes down for libpq what the environment has."""
+    """Return the script that writes ~/.pgpass from the environment. The other scripts source it first."""
     entries = "\n".join(f"*:*:*:{role}:${variable}" for role, variable in passwords.items())
     return f"# Passwords for libpq, from the environment.\numask 077\ncat >~/.pgpass <<END\n{entries}\nEND\n"
 
@@ -172,7 +186,7 @@ def create_cluster_script(spec: ClusterSpec) -> str:
 
 
 def server_coverage(spec: ClusterSpec) -> Coverage:
-    """Return what ``server_conf``, pg_hba.conf and ``create_cluster_script`` hold."""
+    """Return which settings ``server_conf``, pg_hba.conf and ``create_cluster_script`` export."""
     gaps = {
         f"postgresql.parameters.{name}": "containers have their own paths, and their logs go to docker logs"
         for name in POSTGRESQL.of(spec).parameters
@@ -182,5 +196,5 @@ def server_coverage(spec: ClusterSpec) -> Coverage:
 
 
 def lines(texts: Sequence[str]) -> str:
-    """Return texts as the lines of a file."""
+    """Join strings into the text of a file, one per line."""
     return "".join(f"{text}\n" for text in texts)

@@ -1,7 +1,9 @@
-"""A cluster as a project for Docker Compose: it comes up by ``docker compose up``, without Outlast.
+"""Exports a cluster as a Docker Compose project that starts with ``docker compose up``, without Outlast.
 
-One image, built from Debian's packages, runs every program; names, addresses, published ports and settings are the
-cluster file's. Passwords are drawn for each project and lie in its ``.env`` alone, which Compose reads by itself.
+Every program runs from one image, which is built from Debian packages. Names, addresses, published ports and
+settings come from the cluster file. Passwords are generated for each project and are stored only in its
+``.env``, which Compose reads automatically.
+
 Source: Compose file reference (docs.docker.com/reference/compose-file), services and networks.
 """
 
@@ -52,19 +54,24 @@ USER postgres
 
 @dataclass(frozen=True, slots=True)
 class ExportedProject:
-    """A project's files by name, and the settings that they do not hold, as reasons by key."""
+    """An exported project.
+
+    Attributes:
+        files: The content of each file, by name.
+        not_exported: The reason why each omitted setting was not exported, by key.
+    """
 
     files: dict[str, str]
     not_exported: dict[str, str]
 
 
 def compose_project(spec: ClusterSpec) -> dict[str, str]:
-    """Return a project's files by name, new passwords among them. Raises UnavailableError for what it cannot hold."""
+    """Return a project's files by name, with new passwords. Raises UnavailableError for an unsupported cluster."""
     return project_of(spec, Path()).files
 
 
 def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
-    """Return the project to be written to folder. Raises UnavailableError for a cluster that it cannot run."""
+    """Return the project to write to ``folder``. Raises UnavailableError for an unsupported cluster."""
     kind: object = SYSTEMS.get(spec.system)
     if not _is_exportable(kind):
         raise UnavailableError(
@@ -86,7 +93,8 @@ def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
         folders=f"{DATA} {DCS_DATA}",
         major=POSTGRES_MAJOR,
     )
-    # A shared name would let one project's build replace another's image, and an old image outlive its Dockerfile.
+    # With a shared name, one project's build would replace another's image, and a stale image would still be
+    # used after its Dockerfile changed.
     identity = repr((str(folder.resolve()), spec.name, dockerfile))
     _set_image(containers, f"{IMAGE}-{hashlib.sha256(identity.encode()).hexdigest()[:12]}")
     volumes = [volume for container in containers.values() for volume in _named_volumes(container["volumes"])]
@@ -120,7 +128,7 @@ def _add_environment(spec: ClusterSpec, containers: Mapping[str, Container]) -> 
 
 
 def _set_image(containers: Mapping[str, Container], image: str) -> None:
-    """Name the project's own image. One container builds it, and all run it."""
+    """Set the name of the project's image. The first container builds it, and the others depend on that one."""
     builder, *others = (name for name, container in containers.items() if container["image"] == IMAGE)
     containers[builder] |= {"image": image, "build": "."}
     for name in others:
@@ -142,12 +150,12 @@ def exportable_systems() -> list[str]:
 
 
 def _is_exportable(kind: object) -> TypeGuard[HasComposeExport]:
-    """A subclass of a system turns the export that it inherits off with ``compose = None``."""
+    """Return whether a system can be exported. A subclass disables an inherited export with ``compose = None``."""
     return getattr(kind, "compose", None) is not None
 
 
 def kept_passwords(old: str, new: str) -> str:
-    """Return the passwords that a project has, and of new ones those that it lacks. Both are texts of its ``.env``."""
+    """Merge two ``.env`` texts: keep the existing passwords, and add the new ones that are missing."""
     names = {line.partition("=")[0] for line in old.splitlines()}
     return old + lines([line for line in new.splitlines() if line.partition("=")[0] not in names])
 
@@ -160,7 +168,11 @@ def _named_volumes(mounts: object) -> list[str]:
 
 
 def _refusal(spec: ClusterSpec, own: str | None) -> UnavailableError | None:
-    """Return why a project cannot hold the cluster, or None. own: the kind of service that its system writes."""
+    """Return an error if the cluster cannot be exported, otherwise None.
+
+    Args:
+        own: The kind of service that the system's own export includes.
+    """
     others = [service for service in spec.services if service.kind not in (own, *MONITORING_KINDS)]
     if others:
         has = f"{own} and monitoring" if own else "monitoring"

@@ -1,4 +1,4 @@
-"""Released Compose helpers that the importer does not use. ``moved.txt`` gives them their public names."""
+"""Compose helpers that remain for backward compatibility. ``moved.txt`` maps their public names to this module."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class ComposeFile:
         return cls(source.yaml(), folder, variables)
 
     def filled(self, text: object) -> str:
-        """Return a text with its variables filled in; one without value or default is empty."""
+        """Substitute the variables in a text. A variable with neither a value nor a default becomes empty."""
 
         def value(match: re.Match[str]) -> str:
             return self.variables.get(match["name"] or match["bare"]) or match["default"] or ""
@@ -52,7 +52,7 @@ class ComposeFile:
         return _VARIABLE.sub(value, "" if text is None else str(text))
 
     def included(self) -> Iterator[Path]:
-        """Yield the files that its ``include`` names and that are there."""
+        """Yield the existing files that ``include`` lists."""
         entries = self.document.data.get("include")
         for entry in entries if isinstance(entries, list) else ():
             paths = entry.get("path") if isinstance(entry, dict) else entry
@@ -112,9 +112,11 @@ def read_variables(file: Path) -> dict[str, tuple[str, int]]:
 def take_node_variable(
     draft: Draft, node: DraftNode, hosts: set[str], at: At, assignment: tuple[str, str]
 ) -> bool:
-    """Take a variable of a container that is a node; return whether an image makes a setting of it.
+    """Import a variable of a node's container, and return whether it is one that a known image uses as a setting.
 
-    hosts: what the container is called. assignment: the variable's name and value.
+    Args:
+        hosts: The container's host names.
+        assignment: The variable's name and value.
     """
     key, value = assignment
     if key in ("PATRONI_SCOPE", "SCOPE") and value:
@@ -145,7 +147,7 @@ def take_node_variable(
 
 
 def _take_role(draft: Draft, node: DraftNode, hosts: set[str], at: At, assignment: tuple[str, str]) -> bool:
-    """Take a variable of Bitnami's images: who starts as the primary, and how the servers replicate."""
+    """Import a variable of Bitnami's images: the initial primary, the replication mode or a server parameter."""
     key, value = assignment
     if key == "REPMGR_PRIMARY_HOST":
         if value in hosts:

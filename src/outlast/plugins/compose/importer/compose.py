@@ -1,6 +1,6 @@
-"""Reads a Compose project as a cluster.
+"""Imports a Compose project as a cluster.
 
-files ─▶ project ─▶ containers ─▶ what each is for ─▶ one cluster ─▶ its manager's ContainerReader ─▶ draft
+files ─▶ project ─▶ containers ─▶ their purposes ─▶ one cluster ─▶ its manager's ContainerReader ─▶ draft
 """
 
 from __future__ import annotations
@@ -81,13 +81,13 @@ _PLAIN_COMMAND: Final = re.compile(
 
 
 class ComposeImporter:
-    """Reads Compose files, and the files beside them that their containers get."""
+    """Reads Compose files, and the project files that their containers mount or copy."""
 
     name = "compose"
     rank = 20
 
     def fits(self, source: Source) -> bool:
-        """It has services, or includes files, at the top; or it is a file of format 1."""
+        """Recognise a file with a top-level ``services`` or ``include``, or one in Compose file format 1."""
         if _TOP_LEVEL.search(source.text):
             return True
         try:
@@ -96,7 +96,7 @@ class ComposeImporter:
             return False
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Read a project of one file, and of the override file beside it."""
+        """Read a project from one file, merged with the override file next to it if there is one."""
         self.read_together([source], draft)
 
     def read_together(self, sources: Sequence[Source], draft: Draft) -> None:
@@ -238,7 +238,7 @@ def _warn_of_unset(containers: Sequence[Container], draft: Draft) -> None:
 
 
 def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, draft: Draft) -> None:
-    """Warn of containers that are left out, though they have a node's variables, or its name with another number."""
+    """Warn about omitted containers that look like nodes, by their variables or by a name that differs in number."""
     stems = {re.sub(r"[\d_-]+", "", container.name) for container in cluster.nodes}
     warned = {warning.at for warning in draft.warnings}
     for member in () if draft.options.cluster else members:
@@ -292,7 +292,7 @@ def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
 
 
 def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
-    """Give a note to each container, and to each variable and key of the cluster's own, that has none yet."""
+    """Add a note for each container that has none yet, and for the remaining variables and keys of the members."""
     noted = {note.at for note in draft.notes}
     used = {note.at for note in draft.notes if note.action is Action.TAKEN}
     _note_wiring(

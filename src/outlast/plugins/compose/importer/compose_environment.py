@@ -1,6 +1,7 @@
-"""What the images of PostgreSQL and its poolers make of tags and variables, whichever manager runs them.
+"""Interprets the image tags and environment variables of PostgreSQL and its poolers, for any cluster manager.
 
-Source: documentation of the images postgres, bitnami/postgresql, bitnami/pgpool, pgpool/pgpool and edoburu/pgbouncer.
+Source: documentation of the images postgres, bitnami/postgresql, bitnami/pgpool, pgpool/pgpool and
+edoburu/pgbouncer.
 """
 
 from __future__ import annotations
@@ -98,7 +99,7 @@ def take_image_version(draft: Draft, container: Container) -> None:
 
 
 def take_pgpool_defaults(draft: Draft, container: Container) -> None:
-    """Give the health checks the defaults of the image that a Pgpool-II's variables point to."""
+    """Apply the health check defaults of the Pgpool-II image, which is identified by the container's variables."""
     for name, (own, bitnami) in _HEALTH_CHECKS.items():
         if "PGPOOL_BACKEND_NODES" in container.env:
             draft.default(("pgpool", name), bitnami, "the default of Bitnami's image")
@@ -107,9 +108,9 @@ def take_pgpool_defaults(draft: Draft, container: Container) -> None:
 
 
 def take_service_variable(draft: Draft, kind: str, at: At, key: str, value: str) -> bool:
-    """Take a variable of a Pgpool-II's or a PgBouncer's container; return whether it is a setting of theirs.
+    """Import a variable of a Pgpool-II or PgBouncer container, and return whether it is a known setting.
 
-    A configuration file overrides it.
+    A value in a configuration file takes precedence over the variable.
     """
     if kind == "pgpool":
         name = key.removeprefix("PGPOOL_PARAMS_").lower()

@@ -1,7 +1,9 @@
 """Loads Compose files into one project, as ``docker compose config`` does.
 
-Each file is interpolated, its services get their long form, ``extends`` and ``include`` are followed, and later files
-are merged over earlier ones. Every scalar stays a ``Text``, so a note can name its file and line.
+Each file is interpolated, its services are normalised to the long syntax, ``extends`` and ``include`` are
+resolved, and later files are merged over earlier ones. Every scalar stays a ``Text``, so that a note can refer
+to its file and line.
+
 Source: Compose specification, "Merge", "Include" and "extends".
 """
 
@@ -25,7 +27,7 @@ from outlast.plugins.compose.importer.variables import Text, interpolate, read_e
 from outlast.plugins.compose.importer.version_1 import upgraded
 
 FILES_MAX: Final = 200
-"""Files that a project may load, repeats included, and the length of a chain of ``extends``."""
+"""The limit on the files that a project loads, counting repeats, and on the length of an ``extends`` chain."""
 
 _DEFAULT_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 _OVERRIDES: Final = (
@@ -40,12 +42,13 @@ class LoadedProject:
     """A loaded project.
 
     Attributes:
-        at: The ``services`` of its first file.
-        model: Its merged files.
-        variables: What its files were interpolated with.
-        override: The override file that was found beside the only file given.
-        missing: The paths in ``include`` and ``extends`` that name no file.
-        redefined: The services that have an image or a build in two of the given files, each at the later one.
+        at: The location of the ``services`` key.
+        model: The merged content of the files.
+        variables: The variables that were used for interpolation.
+        override: The override file that was found automatically, which happens only if a single file was given.
+        missing: The paths in ``include`` and ``extends`` that do not exist.
+        redefined: The services that have an image or a build in two of the given files. Each name has its
+            location in the later file.
     """
 
     at: At
@@ -57,7 +60,7 @@ class LoadedProject:
 
 
 def load_project(sources: Sequence[Source]) -> LoadedProject:
-    """Return the project of files that are given together. Raises ConfigError with file and line."""
+    """Load files as one project. Raises ConfigError with the file and line."""
     first = Path(sources[0].file)
     beside = [
         first.with_name(name) for name in _OVERRIDES if len(sources) == 1 and first.name in _DEFAULT_NAMES
@@ -90,7 +93,7 @@ class _Loader:
     def load(
         self, sources: Sequence[Source], folder: Path, variables: Mapping[str, str], above: tuple[Path, ...]
     ) -> Tree:
-        """Return the merged model of some files. above: the files that include them."""
+        """Return the merged model of the files. ``above`` lists the files that include them, to detect cycles."""
         model: Tree = {}
         for source in sources:
             tree = self._read(source, folder, variables)
@@ -110,7 +113,7 @@ class _Loader:
         self._loaded += 1
         if self._loaded > FILES_MAX:
             raise At(source.file, None, "").error(f"the project loads more than {FILES_MAX} files")
-        source.yaml()  # refuses bad syntax, and bounds what aliases unfold to
+        source.yaml()  # rejects invalid syntax, and limits the expansion of aliases
         tree = _value(YAML(typ="safe", pure=True).compose(source.text), source.file, (), variables)
         return long_form(upgraded(tree.value if isinstance(tree, Replaced) else tree), folder, variables)
 
@@ -140,7 +143,7 @@ class _Loader:
     def _extended(
         self, name: str, tree: Tree, folder: Path, variables: Mapping[str, str], chain: tuple[At, ...]
     ) -> Any:
-        """Return a service merged over the one that it extends. chain: the ``extends`` that led here."""
+        """Return a service merged over the one that it extends. ``chain`` has the ``extends`` followed so far."""
         service = tree["services"][name]
         if not isinstance(service, dict) or not service.get("extends"):
             return service

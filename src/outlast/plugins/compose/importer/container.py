@@ -1,4 +1,4 @@
-"""A service of a Compose project, as the evidence for what it runs: image, command, variables, files and scripts."""
+"""Collects the evidence of what a Compose service runs: its image, command, variables, files and scripts."""
 
 # os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
 # ruff: noqa: PTH113, PTH119
@@ -38,11 +38,11 @@ _DATA: Final = re.compile(
 )
 _SCRIPT: Final = re.compile(r"[\w.-]+\.(?:sh|bash)\b|[\w.-]*entrypoint[\w.-]*")
 _PASSED_ON: Final = re.compile(r'(?m)^([ \t]*exec[ \t]+\w[\w /.=-]{0,200} )"?\$(?:@|\{@\})"?[ \t]*$')
-"""A line with which an entrypoint hands the container's command to a program, as its arguments."""
+"""Matches an entrypoint line such as ``exec program "$@"``, which passes the container's command on as arguments."""
 
 
 class ScriptMatch(NamedTuple):
-    """A match in a script, and its place."""
+    """A regular expression match in a script, with its location."""
 
     match: re.Match[str]
     at: At
@@ -70,7 +70,7 @@ class Container:
 
     @cached_property
     def build(self) -> Tree:
-        """Its ``build``, or that of the service which builds its image."""
+        """The service's ``build`` section, or that of another service that builds the same image."""
         services = map(as_mapping, self.project.model["services"].values())
         builders = [other for other in services if self.image and other.get("image") == self.image]
         return next(
@@ -79,12 +79,12 @@ class Container:
 
     @cached_property
     def stage(self) -> BuildStage | None:
-        """What its Dockerfile shows, if there is one to read."""
+        """The build stage from the service's Dockerfile, or None if there is no Dockerfile to read."""
         return read_stage(self.build) if self.build else None
 
     @property
     def base_image(self) -> Text:
-        """The image that it starts from: the ``FROM`` of its Dockerfile, or else its own."""
+        """The image in the Dockerfile's ``FROM``, or the service's ``image`` if there is no Dockerfile."""
         return self.stage.base if self.stage else self.image
 
     @cached_property
@@ -99,7 +99,10 @@ class Container:
 
     @cached_property
     def labels(self) -> str:
-        """The last part of each name that its image has, and the names of its Dockerfile and build stage."""
+        """Names that hint at the container's purpose, joined by spaces. These are not Docker labels.
+
+        They are the last path components of its images, Dockerfile, build stage and build context.
+        """
         names = [*self.repositories, self.build.get("dockerfile"), self.build.get("target")]
         if self.build.get("context") and not Path(self.build["folder"]).resolve().is_relative_to(
             Path(self.build["context"]).resolve()
@@ -109,7 +112,10 @@ class Container:
 
     @cached_property
     def env(self) -> dict[str, Text]:
-        """Its variables: ``environment`` over ``env_file`` over the Dockerfile's. Passwords are hidden."""
+        """The container's environment variables, with passwords hidden.
+
+        ``environment`` overrides ``env_file``, which overrides the Dockerfile.
+        """
         found = dict(self.stage.env) if self.stage else {}
         from_files: dict[str, Text] = {}
         for entry in as_list(self.service.get("env_file")):
@@ -139,14 +145,14 @@ class Container:
         return {str(host) for host in hosts if host}
 
     def is_named_in(self, text: str) -> bool:
-        """Return whether a text, such as a connection string, holds one of its host names."""
+        """Return whether a text, such as a connection string, contains one of the container's host names."""
         return bool(
             self.hosts & set(re.findall(r"\w[\w.-]*", text) + re.findall(r"(?<![\w.-])\w[\w-]*(?=\.)", text))
         )
 
     @cached_property
     def copies(self) -> int:
-        """How many containers Compose starts for it. Raises ConfigError for what is not a number."""
+        """The number of replicas that Compose starts. Raises ConfigError for an invalid number."""
         count = as_mapping(self.service.get("deploy")).get("replicas", self.service.get("scale"))
         if count is None:
             return 1
@@ -182,7 +188,7 @@ class Container:
 
     @cached_property
     def files(self) -> list[ContainerFile]:
-        """Its configuration files and scripts. A mount or a config hides what the Dockerfile copied to its path."""
+        """The container's configuration files and scripts. A mount or config replaces a copied file at its path."""
         found: list[ContainerFile] = []
         for origin, target in self.stage.copies if self.stage else ():
             found += copied_files(origin, target)
@@ -209,7 +215,7 @@ class Container:
 
     @cached_property
     def own_command(self) -> list[Source]:
-        """The ``entrypoint`` and ``command`` that the Compose file gives it."""
+        """The ``entrypoint`` and ``command`` that are set in the Compose file."""
         parts = [as_list(self.service.get(key)) for key in ("entrypoint", "command")]
         return [
             _command_line(words, isinstance(self.service[key], list))
@@ -227,7 +233,7 @@ class Container:
 
     @cached_property
     def startup(self) -> list[Source]:
-        """What runs when it starts: its command, the scripts that this names, and the image's init scripts."""
+        """The scripts that run at startup: the command, the scripts that it refers to, and the init scripts."""
         found = [self._script(part) for part in self.command]
         waiting = list(self.files)
         while reached := [file for file in waiting if _is_run(file, found)]:
@@ -243,11 +249,11 @@ class Container:
         return replace(source, text=expand_script(text, self.env))
 
     def find(self, pattern: str | re.Pattern[str]) -> ScriptMatch | None:
-        """Return the first match in what runs when it starts."""
+        """Return the first match in the startup scripts, or None."""
         return next(self.find_all(pattern), None)
 
     def find_all(self, pattern: str | re.Pattern[str]) -> Iterator[ScriptMatch]:
-        """Yield each match in what runs when it starts."""
+        """Yield each match in the startup scripts."""
         for script in self.startup:
             for match in re.finditer(pattern, script.text):
                 yield ScriptMatch(
@@ -255,7 +261,11 @@ class Container:
                 )
 
     def configuration(self, fits: Callable[[Source], bool]) -> Source | None:
-        """Return its file or here-document that fits, with variables filled in; of several, the one that it names."""
+        """Return the file or here-document that ``fits`` accepts, with variables substituted, or None.
+
+        If there are several, the order of preference is: a here-document, a file that the scripts or variables
+        mention, a file that is named after the container, and a mounted file.
+        """
         found = [
             (file, file.source) for file in self.files if not _SCRIPT.fullmatch(file.name) and file.source
         ]
@@ -282,14 +292,14 @@ class Container:
 
     @cached_property
     def unseen_scripts(self) -> list[str]:
-        """The scripts in its command that the project does not hold."""
+        """The scripts that the command refers to but that are not in the project."""
         seen = {file.name for file in self.files if file.source and _SCRIPT.fullmatch(file.name)}
         named = [name for part in self.command for name in _SCRIPT.findall(part.text)]
         return [name for name in named if name not in seen and name != "docker-entrypoint.sh"]
 
     @cached_property
     def missing(self) -> list[Text]:
-        """Its Dockerfile, env files, configuration files and scripts that are named and cannot be read."""
+        """The Dockerfile, env files, configuration files and scripts that are referred to but cannot be read."""
         found = [
             Text(os.path.basename(file.origin or file.target), file.origin.at)
             for file in self.files
@@ -330,5 +340,5 @@ def _is_run(file: ContainerFile, scripts: list[Source]) -> bool:
 
 
 def _is_unreadable(file: ContainerFile) -> bool:
-    """Return whether a configuration file is too large or not text. An SQL file of that kind is a dump."""
+    """Return whether a configuration file is too large or not text. Such an SQL file is a dump, so it is exempt."""
     return file.source is None and bool(CONFIGURATION.search(file.name)) and ".sql" not in file.name

@@ -27,9 +27,9 @@ _CONFIGURATION_FOLDER: Final = re.compile(
 _IMAGE_FOLDER: Final = re.compile(
     r"(/|/\.|\.d|/s?bin|^/(opt|etc|tmp|root|srv|mnt|home|usr/local|(etc|var/lib)/postgresql|home/postgres))$"
 )
-"""Targets of ``COPY`` that are directories, by their form or because images have them."""
+"""Matches ``COPY`` targets that are directories, either by their syntax or because they exist in common images."""
 _HOST_FOLDER: Final = re.compile(r"/(etc|var|run|var/run|var/lib/docker|(proc|sys|dev)(/.*)?)?")
-"""What monitoring agents mount. It is not part of the project, so it is not read."""
+"""Host directories that monitoring agents mount. They are not part of the project, so they are not read."""
 
 
 @dataclass(frozen=True)
@@ -37,9 +37,9 @@ class ContainerFile:
     """A file that a container gets from the project.
 
     Attributes:
-        target: Its path in the container.
-        origin: Its path in the project, or its content, with the place that names it.
-        is_inline: Whether origin is the content.
+        target: The path in the container.
+        origin: The path in the project or the inline content, with the location that refers to it.
+        is_inline: Whether ``origin`` is the content rather than a path.
     """
 
     target: str
@@ -72,7 +72,7 @@ def copied_files(origin: Text, target: str) -> list[ContainerFile]:
 
 
 def mounted_files(origin: Text, target: str) -> list[ContainerFile]:
-    """Return a file, or the configuration in a directory and its subdirectories, by its path in the container."""
+    """Return the configuration files that a mount provides, from a file or from two levels of a directory."""
     target = os.path.normpath(target)
     if not os.path.isdir(origin):
         is_wanted = (

@@ -1,4 +1,4 @@
-"""What a service's Dockerfile shows of its image: base, command, variables and copied files.
+"""Reads a service's Dockerfile for its base image, command, variables and copied files.
 
 Source: Dockerfile reference.
 """
@@ -50,7 +50,7 @@ class BuildStage:
 
 
 def read_stage(build: Tree) -> BuildStage | None:
-    """Return the stage that a service's ``build`` makes, or None if its Dockerfile is not there."""
+    """Return the target stage of a service's ``build``, or None if the Dockerfile or the stage is missing."""
     context = Path(str(build.get("context") or build["folder"]))
     inline, path = build.get("dockerfile_inline"), context / str(build.get("dockerfile") or "Dockerfile")
     if not isinstance(inline, Text) and not os.path.isfile(path):

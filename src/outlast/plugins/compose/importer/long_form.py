@@ -1,4 +1,4 @@
-"""Gives each part of a Compose file one form, with paths resolved, so that files can be merged by key.
+"""Normalises a Compose file to the long syntax and resolves its paths, so that files can be merged by key.
 
 Source: Compose specification, "Services".
 """
@@ -28,7 +28,7 @@ class Replaced:
 
 
 def as_list(value: Any) -> list[Any]:
-    """Return a list as it is, nothing as an empty list, and any other value as a list of one."""
+    """Return a list unchanged, an empty list for None, and a list of one item for any other value."""
     return value if isinstance(value, list) else [] if value is None else [value]
 
 
@@ -38,7 +38,7 @@ def as_mapping(value: Any) -> Tree:
 
 
 def long_form(tree: Tree, folder: Path, variables: Mapping[str, str]) -> Tree:
-    """Return a file in which lists that Compose merges by key are mappings. Raises ConfigError for a bad service."""
+    """Convert the lists that Compose merges by key to mappings. Raises ConfigError for an invalid service."""
     forms: dict[str, Callable[[Any], Any]] = {
         "environment": lambda value: _assignments(value, variables),
         "env_file": lambda value: [_env_file(entry, folder, variables) for entry in as_list(value)],
@@ -88,7 +88,7 @@ def _by_name(value: Any) -> Tree:
 
 
 def _assignments(value: Any, variables: Mapping[str, str]) -> Tree:
-    """Return ``environment`` or build ``args`` by name. A name without a value takes the project's."""
+    """Return ``environment`` or build ``args`` as a mapping. A name without a value gets the project's variable."""
     pairs = list(as_mapping(value).items())
     for entry in () if isinstance(value, dict) else as_list(value):
         name, equals, text = entry.partition("=")
@@ -115,7 +115,7 @@ def _build(value: Any, folder: Path, variables: Mapping[str, str]) -> Tree:
 
 
 def _volume(entry: Any, folder: Path) -> tuple[str, Replaced]:
-    """Return a mount's target and its source: a path for a bind mount, else the volume's name or nothing."""
+    """Return a mount's target and its source: a path for a bind mount, or else a volume name, which may be ""."""
     if isinstance(entry, dict):
         target = entry["target"]
         source, is_bind = entry.get("source") or Text("", target.at), entry.get("type") == "bind"

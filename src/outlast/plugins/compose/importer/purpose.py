@@ -1,7 +1,7 @@
-"""Decides what a container is for: a PostgreSQL server, a program beside the servers, a job, or something else.
+"""Classifies a container as a PostgreSQL server, a supporting program, a job, or something else.
 
-The command decides first, because one image often serves several purposes. Then come the image, the scripts, the
-volumes and variables, and last the service's name.
+The command is considered first, because one image often serves several purposes. After that come the image, the
+scripts, the volumes and variables, and finally the service's name.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ STOCK_IMAGE: Final = re.compile(
     r"postgres|postgis/postgis|(pgvector|ankane)/pgvector|timescale/timescaledb(-ha)?|citusdata/(citus|pg_auto_failover)"
     r"|bitnami\w*/postgresql(-repmgr)?|zalando/spilo-\w+|acid/spilo-[\w-]+|percona/percona-distribution-postgresql"
 )
-"""Images whose documentation says how they configure a server. Any other may hold configuration of its own."""
+"""Images that document how they configure a server. Any other image may contain its own configuration."""
 
 _POSTGRESQL: Final = re.compile(
     r"postgres(?!t)|postgis|pgsql|timescale|pgvector|patroni|spilo|repmgr"
@@ -45,7 +45,7 @@ _PROGRAMS: Final = {
     "prometheus": r"prometheus",
     "grafana": r"grafana",
 }
-"""The programs of each kind, as commands and as words in the names of images and services."""
+"""A pattern for the programs of each kind. It is matched against commands and the names of images and services."""
 
 _JOB_NAME: Final = re.compile(
     r"(?<![a-z])(backups?|barman|(pg)?backrest|(pg)?dump|restore|init|setup|bootstrap|seed|migrat\w+|client|cli|psql|pgbench|tests?|base|builder)(?![a-z])"
@@ -65,8 +65,7 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
     """Return ``SERVER``, ``JOB``, ``OTHER`` or the kind of a program, such as ``haproxy``.
 
     Args:
-        container: The container.
-        role: Its strongest role under any manager, should it be a server.
+        role: The best-supported role that the container has under any manager, assuming that it is a server.
         starts: Regular expressions for the commands that start a server.
     """
     start = runs("|".join((*starts, "stolon-keeper")))
@@ -109,7 +108,7 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
 
 
 def _server_or_job(container: Container, command: str) -> str:
-    """Tell a server from a job that starts one only for a moment, or only prepares one."""
+    """Distinguish a server from a job that only starts one briefly or only prepares one."""
     stops = re.search(r"pg_ctl\b[^;&\n]*\bstop\W*$", command)
     return (
         JOB
@@ -124,7 +123,7 @@ def _server_or_job(container: Container, command: str) -> str:
 
 
 def _may_be_anything(container: Container, kind: str) -> bool:
-    """Return whether a container's name is all that there is to go by, or its Dockerfile agrees with it."""
+    """Return whether the service's name can be trusted: there is no better evidence, or the Dockerfile agrees."""
     if container.stage is not None:
         return any(
             re.search(_PROGRAMS[kind], part.text) for part in (*container.stage.runs, *container.startup)
@@ -144,7 +143,7 @@ def _program_in(names: str) -> str | None:
 
 
 def _is_upstream(container: Container) -> bool:
-    """Return whether another service of the same image names a container as the server that it replicates from."""
+    """Return whether a service with the same image is configured to replicate from this container."""
     services = map(as_mapping, container.project.model["services"].values())
     return any(
         _UPSTREAM_VARIABLE.fullmatch(key) and value in container.hosts
@@ -157,7 +156,7 @@ def _is_upstream(container: Container) -> bool:
 def _by_circumstance(
     container: Container, *, is_postgresql: bool, is_managed: bool, has_identity: bool
 ) -> str:
-    """Decide for a container in whose visible commands nothing starts a server."""
+    """Classify a container by indirect evidence, because none of its visible commands starts a server."""
     name = container.name.lower()
     is_client = any(_CLIENT_VARIABLE.fullmatch(key) and value for key, value in container.env.items())
     command = " ".join(part.text.strip() for part in container.command)

@@ -1,4 +1,4 @@
-"""``ContainerReader``: what a cluster manager's plugin knows about its containers."""
+"""``ContainerReader``: the protocol through which a cluster manager's plugin recognises and reads its containers."""
 
 from __future__ import annotations
 
@@ -12,20 +12,21 @@ from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.registry import Registry
 
 MANAGED: Final = 8
-"""The least strength of a container that shows a manager's own program, variables or configuration."""
+"""The minimum ``ContainerRole.strength`` for a container with a manager's own program, variables or configuration."""
 
 
 @dataclass(frozen=True, slots=True)
 class ContainerRole:
-    """The part that a container plays under one manager.
+    """A container's role under one cluster manager.
 
     Attributes:
-        strength: How good the evidence is, on the scale of ``Draft.claim``. The strongest role counts.
-        at: Where the evidence is.
+        strength: How good the evidence is, on the scale of ``Draft.claim``. The strongest role wins.
+        at: The location of the evidence.
         kind: ``node``, or the kind of a service such as ``monitor``.
-        cluster: What tells its cluster from others of that manager, or "" if the files do not show it.
-        name: The node's name, if that is not the service's.
-        excluded: Why it is no part of the lab, if it is not.
+        cluster: A name that distinguishes its cluster from others with the same manager, or "" if the files
+            have none.
+        name: The node's name, if it differs from the service's name.
+        excluded: Why the container is left out of the lab, or "" if it is included.
     """
 
     strength: int
@@ -64,11 +65,11 @@ class ContainerReader(Protocol):
         ...
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
-        """Return the part that a container plays if it is a server, or None if nothing points to this system."""
+        """Return a container's role, assuming that it is a server, or None if nothing points to this system."""
         ...
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Put the settings of the cluster's containers into the draft, and report those that cannot be seen."""
+        """Put the settings of the cluster's containers into the draft, and report those that cannot be determined."""
         ...
 
 

@@ -36,7 +36,7 @@ class Classified:
 
 
 def classify(containers: Sequence[Container]) -> list[Classified]:
-    """Return what each container is, by the reader that has the strongest evidence."""
+    """Classify each container. Its system and role come from the reader with the strongest evidence."""
     readers = CONTAINER_READERS.items()
     members = []
     for container in containers:
@@ -100,7 +100,7 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
 
 
 def _groups(nodes: Sequence[Classified]) -> dict[str, list[Classified]]:
-    """Return the nodes by cluster. One whose cluster is not stated joins the only one of its manager."""
+    """Group the nodes by cluster. A node with no stated cluster joins its manager's cluster, if there is only one."""
     groups: dict[tuple[str, str], list[Classified]] = {}
     for member in nodes:
         stated = {other.role.cluster for other in nodes if other.system == member.system} - {""}

@@ -51,7 +51,7 @@ _NOT_SERVER_FILE: Final = re.compile(
 
 
 def take_server_settings(cluster: ContainerCluster, draft: Draft) -> None:
-    """Take the parameters of the primary, and report where its standbys or unseen files may differ."""
+    """Import the primary's parameters, and warn where standbys or unreadable files may set other values."""
     primary = cluster.primary
     parameters = server_parameters(primary, draft, cluster.others.get(JOB, ()))
     names = parameters.get(NAMES)
@@ -94,7 +94,7 @@ def take_server_settings(cluster: ContainerCluster, draft: Draft) -> None:
 
 
 def take_checksums_and_hba(container: Container, draft: Draft) -> None:
-    """Take initdb's choice of data checksums, and the rules of a server's only pg_hba.conf."""
+    """Import initdb's data checksums option, and the pg_hba.conf rules if the server has exactly one such file."""
     arguments = container.variable("POSTGRES_INITDB_ARGS", "POSTGRESQL_INITDB_ARGS")
     if arguments and (match := re.search(_CHECKSUMS, arguments)):
         draft.take(arguments.at, ("checksums",), not match[1])
@@ -109,7 +109,7 @@ def take_checksums_and_hba(container: Container, draft: Draft) -> None:
 
 
 def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
-    """Make facts unknown if a container's image or missing files may decide them. Return whether they may."""
+    """Mark facts as unknown if the container's image or a missing file may set them. Return whether that is so."""
     is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
     if container.missing:
         where, at = f"{shown(container.missing[0])}, which is missing or unreadable", container.missing[0].at
@@ -135,13 +135,13 @@ def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
 
 
 def server_parameters(container: Container, draft: Draft, jobs: Iterable[Container] = ()) -> dict[str, Text]:
-    """Return a server's parameters. jobs: containers that may change them with ALTER SYSTEM."""
+    """Return a server's parameters. ``jobs`` are the containers that may change them with ALTER SYSTEM."""
     options = _options(container)
     found = _bitnami(container)
     for file in _configuration_files(container, options.get("config_file"), draft):
         found |= _assignments(file, container, draft)
     scripted = _from_scripts(container, draft, options)
-    if found.get(NAMES) and scripted.get(NAMES) == "":  # scripts lift it while they set up a lone primary
+    if found.get(NAMES) and scripted.get(NAMES) == "":  # scripts clear it during the initial setup
         del scripted[NAMES]
     found |= scripted
     for job in jobs:
@@ -174,7 +174,7 @@ def _options(container: Container) -> dict[str, Text]:
 
 
 def _configuration_files(container: Container, named: str | None, draft: Draft) -> list[ContainerFile]:
-    """Return the files that the server reads, in that order."""
+    """Return the configuration files that the server reads, in the order in which it reads them."""
     files = [
         file
         for file in container.files
@@ -264,7 +264,7 @@ def _from_scripts(container: Container, draft: Draft, options: Mapping[str, Text
 
 
 def _bitnami(container: Container) -> dict[str, Text]:
-    """Return the parameters that Bitnami's images make of variables."""
+    """Return the parameters that Bitnami's images derive from environment variables."""
     found = {name: value for name in _BITNAMI if (value := container.variable(f"POSTGRESQL_{name.upper()}"))}
     count = container.env.get(
         "POSTGRESQL_NUM_SYNCHRONOUS_REPLICAS", container.env.get("POSTGRES_NUM_SYNCHRONOUS_REPLICAS")

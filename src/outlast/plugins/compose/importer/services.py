@@ -1,4 +1,4 @@
-"""Reads the containers beside the servers, and the ports that a project publishes."""
+"""Imports a project's proxies and monitoring containers, and the ports that it publishes."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _SERVICE_PORTS: Final = (6432, 9999, 5432, 9187, 9090, 9093, 3000)
 
 
 def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
-    """Take the first container of a kind as the lab's service, with the configuration that it gets."""
+    """Import the first container of a kind as the lab's service. A proxy's configuration is imported too."""
     container = containers[0]
     name = draft.service(kind, container.name, container.at)
     draft.accept(container.at, f"the {kind} service")
@@ -106,13 +106,13 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
 
 
 def _added_file(container: Container) -> Source | None:
-    """Return the file whose settings Bitnami's Pgpool-II adds to those that it makes of variables."""
+    """Return the file that Bitnami's Pgpool-II image adds to the configuration that it generates from variables."""
     target = container.variable("PGPOOL_USER_CONF_FILE")
     return next((file.source for file in container.files if file.target == target), None)
 
 
 def _take_pgpool_backends(draft: Draft, container: Container) -> None:
-    """Take the backends in the variables of Bitnami's image or of Pgpool-II's own as nodes."""
+    """Import as nodes the backends that are listed in the variables of Bitnami's or the official Pgpool-II image."""
     servers = []
     for key, value in container.env.items():
         addresses = []
@@ -157,7 +157,7 @@ def _take_port(draft: Draft, name: str | None, published: int, entry: object, co
 
 
 def _ports(container: Container) -> list[tuple[int, int, object]]:
-    """Return the published port and the container's port of each entry of ``ports``; 0 for one that is not stated."""
+    """Return (published port, container port, entry) for each entry in ``ports``. An unspecified port is 0."""
     found = []
     for entry in as_list(container.service.get("ports")):
         parts = (

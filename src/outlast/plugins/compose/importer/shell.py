@@ -28,7 +28,7 @@ _COMMAND_START: Final = (
 
 
 def runs(program: str) -> re.Pattern[str]:
-    """Return a pattern that finds a program where a script runs it, not where it only names it."""
+    """Return a pattern that matches where a script runs a program, but not where it only mentions it."""
     return re.compile(
         rf"""{_COMMAND_START}(?P<program>{program})(?=[\s;&"')]|$)(?![ \t]*[=:]|[ \t]+--(?:version|help))""",
         re.MULTILINE,
@@ -36,7 +36,7 @@ def runs(program: str) -> re.Pattern[str]:
 
 
 def embedded(text: Text) -> Source:
-    """Return a value of a file as a source whose line numbers are that file's."""
+    """Wrap a value from a file as a ``Source``, padded so that its line numbers match those of the file."""
     is_block = "\n" in text
     return Source(text.at.file, "\n" * ((text.at.line or 1) - 1 + is_block) + text)
 
@@ -47,7 +47,7 @@ def without_comments(text: str) -> str:
 
 
 def split_words(text: str) -> list[str]:
-    """Return the words of a command. Quotes that do not close are kept."""
+    """Split a command into words. If a quote is not closed, split at whitespace and keep the quotes."""
     try:
         return shlex.split(text)
     except ValueError:
@@ -73,7 +73,7 @@ def expand(text: str, variables: Mapping[str, str]) -> str:
 
 
 def expand_script(text: str, variables: Mapping[str, str]) -> str:
-    """Like ``expand``, and also fill in the variables that the script sets to one value."""
+    """Like ``expand``, but also substitute the variables to which the script assigns only one value."""
     values: dict[str, set[str]] = {}
     for name, value in _ASSIGNMENT.findall(text):
         values.setdefault(name, set()).add(expand(value, variables))

@@ -1,4 +1,4 @@
-"""Finds synchronous settings that a project may apply by means that no reader follows, such as a playbook."""
+"""Finds synchronous replication settings that a project may apply in ways that no reader follows, like a playbook."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _SETTING: Final = re.compile(
     r"(?i)(?<![a-z])(synchronous_(?:standby_names|mode)|number[-_]sync[-_]standbys)\b"
     r"""(?!\W?[ \t]*(?:[=: ]|to)[ \t]*(?:\\?['"]\\?['"](?![\w*])|['"]?(?:off|false|no|0|default)\b))"""
 )
-"""A synchronous setting, unless it is being turned off."""
+"""Matches a synchronous replication setting, except where it is turned off."""
 
 _ONLY_READ: Final = re.compile(
     r"(?i)(\b(show|reset)\s+|current_setting\W+|\b(where|and|or)\s+\S*name\s*(=|in\b).*|\bgrep\b[^|&;]*|\s#.*)$"
@@ -26,7 +26,7 @@ _LINE_MAX: Final = 300
 
 
 def warn_of_sync_mentions(containers: Sequence[Container], draft: Draft) -> None:
-    """Make an asynchronous cluster's mode unknown if containers hold a synchronous setting that was not read."""
+    """Mark the sync mode as unknown if the cluster seems asynchronous but a container has an unread sync setting."""
     if stated_sync(draft).get("sync", "off") not in ("off", False):
         return
     handled = {(note.at.file, note.at.line) for note in draft.notes}

@@ -21,7 +21,7 @@ HIDDEN: Final = "hidden"
 """Replaces the value of a password, so that none can reach a note."""
 
 TEXT_MAX: Final = 1 << 20
-"""Characters of a value after interpolation. Variables that refer to each other can double it on every line."""
+"""The maximum length of an interpolated value. Variables that refer to each other can double it on every line."""
 
 _NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _OPERATOR: Final = re.compile(r":?[-?+]")
@@ -35,7 +35,7 @@ def _is_hidden(name: str) -> bool:
 
 @contextmanager
 def _real_passwords() -> Iterator[None]:
-    """Read passwords as they are written, for a project whose own programs will use them."""
+    """Do not hide passwords within a with block. This is for a project whose own programs will use them."""
     token = _HIDES.set(False)
     try:
         yield
@@ -44,11 +44,11 @@ def _real_passwords() -> Iterator[None]:
 
 
 class Text(str):
-    """A string that knows where it was written.
+    """A string with its location in a file.
 
     Attributes:
-        at: Its file and line.
-        unset: The variables in it that have neither a value nor a default.
+        at: The file and line.
+        unset: The variables in the string that have neither a value nor a default.
     """
 
     __slots__ = ("at", "unset")
@@ -56,16 +56,15 @@ class Text(str):
     unset: tuple[str, ...]
 
     def __new__(cls, value: str, at: At, unset: tuple[str, ...] = ()) -> Text:
-        """Return the string with its place."""
         text = super().__new__(cls, value)
         text.at, text.unset = at, unset
         return text
 
 
 def interpolate(text: str, at: At, variables: Mapping[str, str]) -> Text:
-    """Return a text with its variables filled in. One that is not set is empty, even if ``:?`` requires it.
+    """Substitute the variables in a text. An unset variable becomes empty, even if ``:?`` requires it.
 
-    Raises ConfigError for a ``${`` that Compose refuses.
+    Raises ConfigError for a ``${`` that Compose would reject.
     """
     unset: list[str] = []
     return Text(_filled(text, at, variables, unset, 0), at, tuple(dict.fromkeys(unset)))
@@ -117,11 +116,10 @@ def _closing_brace(text: str, opening: int) -> int | None:
 
 
 def read_env_file(path: Path, known: Mapping[str, str], *, raw: bool = False) -> dict[str, Text]:
-    """Return the variables of an env file. Of two lines for one name the later counts.
+    """Return the variables of an env file. If a name is repeated, the last line wins.
 
     Args:
-        path: The file.
-        known: Variables that its values may refer to. They go before the file's own.
+        known: Variables that the values may refer to. They take precedence over the file's own.
         raw: Whether values keep their quotes and dollar signs (``format: raw``).
     """
     content = read_text(path).replace("\r\n", "\n")

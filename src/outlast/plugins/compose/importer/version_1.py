@@ -1,4 +1,4 @@
-"""Compose files of format 1, which have their services at the top.
+"""Supports Compose file format 1, in which the services are at the top level.
 
 Source: Docker's "Compose file version 1 reference".
 """
@@ -25,7 +25,7 @@ _OVERRIDDEN: Final = {
 
 
 def is_version_1(tree: Mapping[Any, Any]) -> bool:
-    """Return whether each entry of a file is a service, or the part of one that an override file has."""
+    """Return whether every top-level entry is a service, or a partial service as in an override file."""
     services = [as_mapping(service) for name, service in tree.items() if not name.startswith("x-")]
     return (
         bool(services)
@@ -41,7 +41,7 @@ def is_project(tree: Mapping[Any, Any]) -> bool:
 
 
 def upgraded(tree: Tree) -> Tree:
-    """Return a file of format 1 in today's format, and any other file as it is."""
+    """Convert a file in format 1 to the current format. Any other file is returned unchanged."""
     if not is_version_1(tree):
         return tree
     for service in tree.values():
