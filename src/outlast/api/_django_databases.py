@@ -40,7 +40,7 @@ def close_connections() -> None:
 
 
 def prevent_connections() -> None:
-    """Make Django's clean-up fail at once. It has no timeouts, so it could wait for a broken cluster forever."""
+    """Make Django's connections fail at once. Its clean-up has no timeouts, so it could hang on a broken cluster."""
     for connection in postgres_connections():
         connection.settings_dict.update(HOST="/the-cluster-did-not-recover", PORT="", OPTIONS={})
 

@@ -58,13 +58,16 @@ class DjangoPlugin:
             raise pytest.UsageError(_message(error)) from error
 
     def pytest_report_header(self) -> str:
-        """Report whose timeouts are being tested."""
+        """Report in pytest's header whether Outlast adds timeouts to Django's connections."""
         if self._changes_settings:
             return "outlast: Django uses ha_cluster with your own OPTIONS; no timeouts are added"
         return "outlast: your fixture points Django at ha_cluster; dsn() adds connect_timeout and tcp_user_timeout"
 
     def pytest_runtest_protocol(self, item: pytest.Item) -> None:
-        """Add our fixtures to a database test. Overriding pytest-django's would conflict with a project's overrides."""
+        """Add this plugin's fixtures to a database test.
+
+        Overriding pytest-django's fixtures instead would conflict with a project's own overrides.
+        """
         if self._cluster is not None:
             self._cluster._database = self._database if uses_database(item) else None
         names: list[str] = getattr(item, "fixturenames", [])
@@ -74,7 +77,10 @@ class DjangoPlugin:
             names.insert(0, "_ha_django_settings")
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
-        """Refuse a test that would not test what it asks for. This runs after skips, and before fixtures."""
+        """Reject a test with a conflicting marker, or one that uses the cluster but never commits.
+
+        This hook runs after skips are evaluated, and before fixtures are set up.
+        """
         if uses_database(item):
             with _failing_the_test():
                 self._check_marker(item)

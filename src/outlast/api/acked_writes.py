@@ -1,4 +1,4 @@
-"""Whether everything that an application believes is safe is there: its own values against what the database holds."""
+"""Checks for lost writes by comparing the values that an application committed with those in the database."""
 
 from __future__ import annotations
 
@@ -18,9 +18,14 @@ READ_TIMEOUT_S: Final = 60.0
 
 
 def values_query(query: str | None, table: str | None, column: str | None) -> sql.SQL | sql.Composed:
-    """Return the query that lists what the database holds. Raises ConfigError unless it is said in one way."""
+    """Return the query that lists the stored values.
+
+    Raises:
+        ConfigError: Neither ``query`` nor ``table`` is given, or ``query`` is combined with ``table`` or
+            ``column``.
+    """
     if query is not None and table is None and column is None:
-        return sql.SQL(query)  # a person's own text, run as it is
+        return sql.SQL(query)  # the user's own SQL, which runs unchanged
     if query is None and table is not None:
         columns = sql.SQL("*") if column is None else sql.Identifier(column)
         return sql.SQL("SELECT {} FROM {}").format(columns, sql.Identifier(*table.split(".")))
@@ -31,7 +36,7 @@ def values_query(query: str | None, table: str | None, column: str | None) -> sq
 
 
 async def read_values(connection: Connection, query: sql.SQL | sql.Composed) -> list[Any]:
-    """Return a query's values: of one column the values themselves, else tuples. Raises ClusterError."""
+    """Return a query's rows as tuples, or as plain values if it has one column. Raises ClusterError."""
     try:
         rows = await (await connection.execute(query)).fetchall()
     except psycopg.Error as error:
@@ -40,10 +45,15 @@ async def read_values(connection: Connection, query: sql.SQL | sql.Composed) -> 
 
 
 def describe_missing(acknowledged: Iterable[Any], held: Sequence[Any], *, exactly_once: bool) -> str:
-    """Return what is wrong with what the database holds, "" when nothing is. O(n) time and memory.
+    """Describe the lost or duplicated values, or return "" if there are none. O(n) time and memory.
 
-    Values are compared as they are and, where they differ in type, as text: an application may keep a UUID as a string.
-    Nothing acknowledged is wrong, too: it proves nothing.
+    Values are compared as text, because their types may differ: an application may keep a UUID as a string. An
+    empty ``acknowledged`` is also reported as a problem, because it proves nothing.
+
+    Args:
+        acknowledged: The values that the application committed.
+        held: The values that are in the database.
+        exactly_once: Also report values that are stored more than once.
     """
     wanted = list(acknowledged)
     if not wanted:

@@ -63,7 +63,7 @@ class AttachedHandle(OwnCluster):
         async with AsyncExitStack() as stack:
             cluster: AttachedCluster
             if self._attached is None:
-                # Under a name of its own, so that a lab of the same cluster keeps its permissions.
+                # Attach under a separate name, so that an existing lab of the same cluster keeps its permissions.
                 found = await discover([self._source], None)
                 cluster = await stack.enter_async_context(attached_briefly(found, self._allow))
             else:
@@ -84,5 +84,5 @@ class AttachedHandle(OwnCluster):
         connection = await super()._connect()
         await connection.execute(
             'SET search_path = "$user", public'
-        )  # the application's tables, not a load's
+        )  # find the application's tables instead of a workload's
         return connection

@@ -55,7 +55,7 @@ class ClusterHandle(ABC):
 
     @abstractmethod
     async def _view(self) -> ClusterView:
-        """Return what it shows now. Raises ClusterError when nothing"""
+        """Return the cluster's current state. Raises ClusterError if it cannot be determined."""
 
     @abstractmethod
     async def _connect(self, database: str | None = None) -> Connection:
@@ -80,7 +80,7 @@ class ClusterHandle(ABC):
     def failover_timeout_s(self) -> float:
         """The maximum time to wait for a new primary, in seconds."""
 
-    # who is what
+    # Roles and state
 
     def view(self) -> ClusterView:
         """Return the cluster's current state: whether it is healthy and why not, its primary and its nodes."""
@@ -110,7 +110,7 @@ class ClusterHandle(ABC):
             node.name for node in sorted(followers, key=lambda node: node.sync not in ("sync", "quorum"))
         )
 
-    # how to reach it
+    # Connection settings
 
     def dsn(self, role: str = "primary", **parameters: str | int) -> str:
         """Return a libpq connection string.
@@ -133,7 +133,7 @@ class ClusterHandle(ABC):
         """Return the keyword arguments for ``asyncpg.connect`` and ``asyncpg.create_pool``."""
         return self.endpoints.asyncpg(role)
 
-    # waiting
+    # Waiting
 
     def wait_until(self, what: str | Callable[[], T], timeout_s: float | None = None) -> T | str:
         """Wait until the cluster reaches a state, or until a callable returns a true value.
@@ -190,7 +190,7 @@ class ClusterHandle(ABC):
                 raise ClusterError(f"timed out after {limit:g} s waiting for {name}; last state: {last}")
             time.sleep(POLL_S)
 
-    # what it holds
+    # Data and replication checks
 
     def assert_no_lost_writes(
         self,
@@ -247,9 +247,10 @@ class ClusterHandle(ABC):
 
 
 def _is_of_database(error: Exception) -> bool:
-    """Whether an error says that a database is not there yet, rather than that a test is wrong.
+    """Return whether an error means that the database is not available yet, as opposed to a mistake in the test.
 
-    By the names that PEP 249 gives such errors, because no driver but ours is imported here.
+    Driver errors are recognised by class name (mostly those of PEP 249), because Outlast imports no driver
+    other than psycopg.
     """
     if isinstance(error, ConfigError):
         return False

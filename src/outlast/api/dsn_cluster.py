@@ -1,4 +1,4 @@
-"""An existing PostgreSQL cluster that can be queried, but not given faults."""
+"""A handle for an existing PostgreSQL cluster. It supports queries, but not fault injection."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a failing test leaves behind for whoever looks at it: logs, what was injected, recorded histories."""
+"""Saves the evidence of a failed test: the logs, the injected faults and the recorded histories."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ POLL_S: Final = 0.2
 
 
 def figures(recordings: Sequence[Recording]) -> list[tuple[str, object]]:
-    """Return the figures of judged loads as a test's properties, which pytest writes into its JUnit file.
+    """Return the results of the checked recordings as test properties, which pytest writes to its JUnit file.
 
-    As text: pytest-xdist carries nothing but plain values from its workers.
+    The values are strings, because pytest-xdist can send only plain values from its workers.
     """
     properties: list[tuple[str, object]] = []
     for recording in recordings:
@@ -53,11 +53,16 @@ def figures(recordings: Sequence[Recording]) -> list[tuple[str, object]]:
 
 
 def keep(cluster: OwnCluster, test: str, where: Path | None, injected: int, recordings: int) -> list[str]:
-    """Copy a cluster's logs and state, and its loads' histories, and return lines that say what is where.
+    """Save a cluster's logs and state, and return report lines that show where the evidence is.
 
-    where: a folder of the person's, which gets all of it; None: below Outlast's own runs, where the histories are
-    already. injected, recordings: how many of both were there before this test. Never raises for what can't be copied:
-    the test's own failure is what matters.
+    A failure to copy something is not raised, because it would hide the test's own failure.
+
+    Args:
+        test: The test's name, from which the directory's name is derived.
+        where: The user's directory for evidence, into which the checked histories are copied too. With None,
+            the evidence goes to Outlast's runs directory, which already holds the histories.
+        injected: The number of faults that were injected before this test. They are left out.
+        recordings: The number of recordings that were made before this test. They are left out.
     """
     name = re.sub(r"[^A-Za-z0-9]+", "-", test).strip("-")[-NAME_MAX:]
     lines = [f"cluster   {cluster.name}: {cluster.spec.system}, {len(cluster.spec.nodes)} nodes, "
@@ -98,7 +103,7 @@ def _recording(recording: Recording, copy_to: Path | None) -> str:
 
 
 def _copy_end(path: Path, to: Path) -> None:
-    """Copy a log, of a long one its end."""
+    """Copy the last ``LOG_BYTES_MAX`` bytes of a log."""
     with path.open("rb") as source, to.open("wb") as target:
         source.seek(max(0, path.stat().st_size - LOG_BYTES_MAX))
         shutil.copyfileobj(source, target)
@@ -106,7 +111,11 @@ def _copy_end(path: Path, to: Path) -> None:
 
 @contextlib.contextmanager
 def exclusive_lab(lab: str, timeout_s: float) -> Iterator[None]:
-    """Hold a lab that is up for one test run at a time. Raises ClusterError when another has it for too long."""
+    """Lock a running lab, so that only one test run uses it at a time.
+
+    Raises:
+        ClusterError: Another test run still holds the lock after ``timeout_s``.
+    """
     folder = lookup.lab_folder(lookup.the_lab(lab))
     deadline = deadline_ns(timeout_s)
     with (folder / LOCK).open("w") as lock:

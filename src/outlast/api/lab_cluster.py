@@ -135,13 +135,13 @@ class OwnCluster(ClusterHandle):
         return (await lifecycle.bring_up(self._wanted, self.name, self._say, keep=False)).cluster
 
     async def _find(self) -> Cluster:
-        """Return the cluster that is up already, once it is ready."""
+        """Attach to the lab that is already running, and wait until its cluster is ready."""
         running = lookup.attach(self.name)
         await wait_until_ready(running, self.limits.ready_s)
         return running
 
     async def _operate(self) -> None:
-        """Have somebody in charge of a system without a manager for as long as the block lasts."""
+        """Run the simulated operator, which acts for systems without a cluster manager, until the block ends."""
         async with operator(self.running, self._operator_acts):
             await asyncio.Event().wait()
 
@@ -160,7 +160,7 @@ class OwnCluster(ClusterHandle):
             await lifecycle.keep_lab(self.running)
             return
         removed = await take_down(lab.name)
-        await lab.destroy()  # lets go of what this process held of it
+        await lab.destroy()  # releases the resources that this process holds for the lab
         if removed.residue:
             raise ClusterError(f"lab {lab.name} was not completely removed: {', '.join(removed.residue)}")
 
@@ -211,7 +211,7 @@ class OwnCluster(ClusterHandle):
         through = replace(self.endpoints, servers={kind: ("127.0.0.1", view.published_port)})
         return through.dsn(role)
 
-    # breaking it
+    # Fault injection
 
     def inject(
         self, fault: str, on: str | Sequence[str] = "primary", *, seed: int | None = None, **params: JSON
@@ -283,7 +283,7 @@ class OwnCluster(ClusterHandle):
                 f"{injected}: {record.evidence}", hint=f"to retry, run: outlast heal --lab {self.name}"
             )
 
-    # moving and mending it
+    # Switchover, failover and repair
 
     def switchover(self, to: str | None = None) -> str:
         """Perform a switchover and return the new primary, without waiting for the other nodes.
@@ -331,7 +331,7 @@ class OwnCluster(ClusterHandle):
 
         self._runner.run(mend())
 
-    # recording it
+    # Recording
 
     def history(
         self,
@@ -367,7 +367,8 @@ class OwnCluster(ClusterHandle):
             raise ConfigError(
                 reason, key="limits", hint="remove the limit, or use a cluster without fast_forward"
             )
-        # The defaults are for Outlast's own clients. A program that cannot follow them would be refused.
+        # The default rate and number of clients suit Outlast's own clients. A workload that does not support
+        # these options would reject the defaults.
         if rate == "200/s" and not getattr(WORKLOADS.get(workload), "takes_rate", True):
             rate = None
         if clients == 4 and not getattr(WORKLOADS.get(workload), "takes_clients", True):
@@ -438,7 +439,7 @@ class OwnCluster(ClusterHandle):
         by_node = {name: dict(log_files(self.running, name)) for name in ([node] if node else names)}
         return {name: logs for name, logs in by_node.items() if logs}
 
-    # for the base
+    # Methods that ClusterHandle requires
 
     async def _view(self) -> ClusterView:
         return await with_services(lookup.reload(self.running))

@@ -1,7 +1,8 @@
-"""Runs async work for a caller that is not: one event loop, in a thread of its own, for as long as a cluster is up.
+"""Runs coroutines for synchronous callers, on an event loop in a background thread.
 
-An event loop of its own because streams, processes and locks of a cluster belong to the loop that made them, and in a
-thread because the caller's thread may run a loop already (a notebook, an async test).
+A cluster keeps one event loop for its lifetime, because its streams, processes and locks belong to the loop
+that created them. The loop has its own thread because the caller's thread may already run a loop, as in a
+notebook or an async test.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ CLEAN_UP_TIMEOUT_S: Final = 60.0
 
 
 class LoopThread:
-    """An event loop in a daemon thread. Close it when nothing runs any more."""
+    """An event loop in a daemon thread. Call ``close`` when it is no longer needed."""
 
     def __init__(self) -> None:
         self._loop = asyncio.new_event_loop()
@@ -29,10 +30,13 @@ class LoopThread:
         self._thread.start()
 
     def run(self, work: Coroutine[Any, Any, T], *, finish: bool = False) -> T:
-        """Run work to its end and return what it returns, or raise what it raises.
+        """Run a coroutine to completion, and return its result or raise its exception.
 
-        Ctrl-C, or whatever else interrupts the wait (a test's time-out), cancels the work and is raised again once that
-        has cleaned up, for CLEAN_UP_TIMEOUT_S at most; with finish the work is let end instead of cancelled.
+        If the wait is interrupted, for example by Ctrl-C or a test's timeout, the coroutine is cancelled. The
+        interruption is raised again once the coroutine has cleaned up, or after ``CLEAN_UP_TIMEOUT_S``.
+
+        Args:
+            finish: On an interruption, let the coroutine finish instead of cancelling it.
         """
         outcome: Future[T] = Future()
         tasks: list[asyncio.Task[T]] = []
@@ -68,17 +72,17 @@ class LoopThread:
             self._loop.call_soon_threadsafe(begin)
             return outcome.result()
         except BaseException:
-            if not outcome.done():  # it is the wait that was interrupted, not the work that failed
+            if not outcome.done():  # the wait was interrupted; the coroutine itself has not failed
                 self._loop.call_soon_threadsafe(interrupted)
                 _wait_for(outcome)
             raise
 
     def start(self, work: Coroutine[Any, Any, T]) -> Future[T]:
-        """Start work that goes on beside the caller; cancelling what is returned cancels it."""
+        """Start a coroutine in the background. Cancelling the returned future cancels the coroutine."""
         return asyncio.run_coroutine_threadsafe(work, self._loop)
 
     def close(self) -> None:
-        """Cancel what still runs, end the thread and the loop."""
+        """Cancel the remaining tasks, stop the thread and close the loop."""
         with contextlib.suppress(HarnessError):
             self.run(_cancel_others(), finish=True)
         self._loop.call_soon_threadsafe(self._loop.stop)
@@ -98,7 +102,7 @@ async def _cancel_others() -> None:
 
 
 def _wait_for(outcome: Future[Any]) -> None:
-    """Wait for an outcome, whatever it is; a second Ctrl-C does not cut the cleaning up short."""
+    """Wait for a future to finish, and ignore its result. A second Ctrl-C does not cut the clean-up short."""
     ended = threading.Event()
     outcome.add_done_callback(lambda _: ended.set())
     with contextlib.suppress(KeyboardInterrupt):

@@ -1,4 +1,4 @@
-"""The part of the pytest plugin behind ``ha_cluster(reuse=True)``: one kept lab, and a fresh one after a failure."""
+"""Implements ``ha_cluster(reuse=True)``: tests share one lab, which is replaced after a failure."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ NAME: Final = "outlast-reuse"
 
 
 class LabReuse:
-    """A pytest plugin that holds the kept lab. reuses: whether a test asks for reuse."""
+    """A pytest plugin that holds the shared lab.
+
+    Args:
+        reuses: Returns whether a test asks for reuse.
+    """
 
     def __init__(self, reuses: Callable[[pytest.Item], bool]) -> None:
         self._reuses = reuses
@@ -31,13 +35,16 @@ class LabReuse:
         return plugin
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Give the lab to no further test after a failure."""
+        """Retire the lab after a failure, so that no further test uses it."""
         if report.failed:
             self.kept.retire()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-        """Run a test, and again on a fresh lab if it failed on a reused one. It has failed either way."""
+        """Run a test, and repeat it on a fresh lab if it failed on a reused one.
+
+        The test counts as failed even if the repeat passes.
+        """
         if not self._reuses(item):
             return None
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)

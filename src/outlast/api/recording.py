@@ -36,7 +36,7 @@ LONGEST_S: Final = 24 * 3600.0
 SEED_BITS: Final = 31
 OUTPUT: Final = OUTPUT_FILE
 LOST: Final = ("lost_writes", "rows_as_acked", "set_full")
-"""Checkers that compare what was acknowledged with what is there."""
+"""The checkers that compare the acknowledged writes with the stored data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +168,7 @@ class Recording:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: TracebackType | None) -> None:  # fmt: skip
         if error is not None and not isinstance(error, Exception):
-            self.abandon()  # Ctrl-C: nobody waits for a verdict
+            self.abandon()  # after Ctrl-C, the user does not want to wait for a verdict
             return
         try:
             self.stop()
@@ -215,7 +215,7 @@ class Recording:
         finally:
             begun.cancel()
         if work.done():
-            work.result()  # it did not get as far as a load: whatever it raises says why
+            work.result()  # the run ended before the workload started, so raise its error
         self._work = work
 
     async def _cancel(self) -> None:
@@ -225,7 +225,7 @@ class Recording:
             self._work = None
 
     def _logged(self) -> int:
-        """Return how long the log of a program is by now: earlier loads on the same lab wrote to it, too."""
+        """Return the current size of the workload's log in bytes. Earlier recordings on this lab wrote to it too."""
         host = self._cluster.lab.hosts.get(CLIENT_HOST)
         logs = [host.folder / f"log/{name}.log" for name in self._drill.workload] if host else []
         return sum(log.stat().st_size for log in logs if log.exists())

@@ -11,7 +11,7 @@ from outlast.systems.base import Cluster
 
 
 class ReusedCluster(OwnCluster):
-    """Like the fresh cluster that it is made from, but takes its lab from a KeptLab and leaves it there."""
+    """A cluster with the settings of ``fresh`` that borrows its lab from a KeptLab, and leaves the lab running."""
 
     def __init__(self, fresh: OwnCluster, kept: KeptLab) -> None:
         assert fresh._wanted is not None
