@@ -1,6 +1,6 @@
-"""The application: the page, the way in, the stream, and the control API behind one guard.
+"""The web application: the page, the login, the event stream and the control API, all behind one ``Guard``.
 
-What acts answers 202 with a job, which is the command line's own command.
+An action request returns 202 with a job, which runs the corresponding ``outlast`` command.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ pages = APIRouter()
 
 
 def make_app(guard: Guard) -> FastAPI:
-    """Return the application behind a guard."""
+    """Create the application. Every request must pass ``guard``."""
     hub = Hub()
 
     @contextlib.asynccontextmanager
@@ -74,7 +74,7 @@ async def page() -> Response:
 
 @pages.get("/static/{name}", include_in_schema=False)
 async def static(name: str) -> Response:
-    """A file of the page's."""
+    """Serve one of the page's static files."""
     if name in SHARED_FILES:
         return FileResponse(PAGE_FILES / name)
     if name not in _STATIC_FILES:
@@ -108,12 +108,12 @@ async def report(run: Name) -> Response:
     if not _RUN_NAME.fullmatch(run) or not (folder / "run.json").is_file():
         return JSONResponse({"error": f"run {run} not found"}, 404)
     text = await asyncio.to_thread(lambda: page_of([(load_run(folder), folder)]))
-    # Its own policy is inside it, and is stricter than ours: that one script, by its hash.
+    # The report embeds its own policy, which is stricter than the server's: it allows only its one script, by hash.
     return HTMLResponse(text, headers={"Content-Security-Policy": "frame-ancestors 'none'"})
 
 
 def _error(message: str, hint: str | None = None) -> dict[str, str]:
-    """Return an error as JSON has it; one without a hint has none."""
+    """Return the JSON body of an error. It has the key ``hint`` only if there is a hint."""
     return {"error": message} | ({"hint": hint} if hint else {})
 
 

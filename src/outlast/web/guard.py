@@ -1,10 +1,16 @@
-"""Who may ask: whoever has the token, from this machine's own address, and no page of another site.
+"""Access control for the web server.
 
-Three walls, each enough against one kind of visitor. The Host header must name our own address, or a name that
-someone else points at 127.0.0.1 could talk to us (DNS rebinding). A request that changes something must come from our
-own page (Origin), or another site in the same browser could send it. And there is the token, without which nothing is
-told and nothing is done. It is read from the address's fragment, which browsers send to nobody, and traded for a cookie
-that scripts cannot read and other sites cannot use. Source: OWASP cheat sheets on CSRF and on REST security.
+There are three checks, each against a different attack:
+
+* The Host header must name this server's loopback address. Otherwise, a domain that an attacker points at 127.0.0.1
+  could reach the server (DNS rebinding).
+* A request that changes something must not have the Origin of another site. Otherwise, any site that is open in the
+  same browser could send it (CSRF).
+* The token is required to read a lab's state and to act on it. The page takes the token from the URL's fragment,
+  which browsers do not send. It exchanges the token for a cookie that scripts cannot read and other sites
+      cannot use.
+
+Source: OWASP cheat sheets on CSRF and on REST security.
 """
 
 from __future__ import annotations
@@ -21,7 +27,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 SESSIONS_MAX: Final = 64
 OPEN: Final = frozenset({"/", "/api/v1/session", "/api/v1/openapi.json"})
-"""What is answered without the token: nothing of it tells of a lab."""
+"""The paths that are served without the token. None of them reveals anything about a lab."""
 
 SAFE: Final = frozenset({"GET", "HEAD"})
 HEADERS: Final = {
@@ -39,7 +45,12 @@ HEADERS: Final = {
 
 @dataclass(slots=True)
 class Guard:
-    """Keeps the door. token: "" lets everybody look and nobody act. port: our own."""
+    """Decides which requests are allowed, and keeps the sessions.
+
+    Attributes:
+        token: The access token. If it is "", the server is read-only and needs no authentication.
+        port: The port on which the server listens.
+    """
 
     token: str
     port: int
@@ -51,17 +62,17 @@ class Guard:
         return f"outlast-{self.port}"
 
     def admits(self, token: str) -> bool:
-        """Whether that is the token. Takes the same time whatever it is."""
+        """Return whether a token is correct. The comparison takes constant time."""
         return bool(self.token) and hmac.compare_digest(token.encode(), self.token.encode())
 
     def open_session(self) -> str:
-        """Return the name of a new session; of too many the oldest ends."""
+        """Create a session and return its ID. Only the newest ``SESSIONS_MAX`` sessions stay valid."""
         name = secrets.token_urlsafe(32)
         self._sessions = [*self._sessions, name][-SESSIONS_MAX:]
         return name
 
     def refusal(self, request: Request) -> tuple[int, str] | None:
-        """Return why a request is not answered, as an HTTP status and a sentence; None when it is."""
+        """Return the HTTP status and the message with which to reject a request, or None if it is allowed."""
         own = {f"127.0.0.1:{self.port}", f"localhost:{self.port}"}
         if request.headers.get("host") not in own:
             return 403, "the Host header does not match this server"
@@ -87,19 +98,19 @@ class Guard:
 
 
 class GuardMiddleware:
-    """The guard as an ASGI middleware: around streams too, which it must not hold back."""
+    """Applies a ``Guard`` and adds the security headers. It is plain ASGI, so that it does not buffer streams."""
 
     def __init__(self, app: ASGIApp, guard: Guard) -> None:
         self._app = app
         self._guard = guard
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer a request, or say why not."""
+        """Pass an allowed request to the application, and answer any other with an error."""
         if scope["type"] == "lifespan":
             await self._app(scope, receive, send)
             return
         if scope["type"] != "http":
-            return  # nobody here speaks WebSocket
+            return  # the server does not support WebSocket
 
         async def with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":

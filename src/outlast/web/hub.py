@@ -1,4 +1,4 @@
-"""Hands messages from what is watched to whoever looks.
+"""Distributes updates from the watched labs to the connected pages.
 
 Local labs are watched from the start, so that a page opened later has their history. An attached cluster is queried
 only while a page shows it.
@@ -19,23 +19,23 @@ from outlast.web.lab_watch import LabWatch
 from outlast.web.run_index import RunIndex
 
 WAITING_MAX: Final = 500
-"""Messages that wait for one slow reader; with more its stream ends, and its page begins anew."""
+"""The queue size for each reader. If a slow reader's queue overflows, its stream ends and its page reconnects."""
 
 LISTS_S: Final = 1.0
 QUIET_S: Final = 15.0
 LINGER_S: Final = 10.0
-"""How long an attached cluster is watched on after the last reader has gone: pages are loaded again."""
+"""How long an attached cluster is still watched after its last reader has left, in case the page is reloading."""
 
 Message = tuple[str, str]
 
 
 def encode_event(kind: str, document: JSON) -> bytes:
-    """Return a message as server-sent events have it. Source: the HTML standard, "Server-sent events"."""
+    """Encode a message as a server-sent event. Source: the HTML standard, "Server-sent events"."""
     return f"event: {kind}\ndata: {json.dumps(document, separators=(',', ':'))}\n\n".encode()
 
 
 class Hub:
-    """All streams, all watched labs, the list of labs and runs, and the jobs."""
+    """The server's shared state: the streams, the watched labs, the lists of labs and runs, and the jobs."""
 
     def __init__(self) -> None:
         self.jobs = JobList(self._job_changed)
@@ -51,14 +51,18 @@ class Hub:
             self._lists_task = asyncio.create_task(self._watch_lists())
 
     async def stream(self, lab: str | None) -> AsyncIterator[bytes]:
-        """Yield messages for one page: of one lab, or of the house alone, first of all what there is."""
+        """Yield the events for one page, starting with ``hello``, which contains the current state.
+
+        Args:
+            lab: The lab that the page shows. With None, the page gets only the updates to labs, runs and jobs.
+        """
         queue: asyncio.Queue[bytes | None] = asyncio.Queue(WAITING_MAX)
         try:
             labs = await asyncio.to_thread(_labs)
             watch = self._watched(lab) if lab is not None and lab in labs else None
             self.start()
             runs = await asyncio.to_thread(self.runs.newest)
-            self._readers[queue] = lab or ""  # only now, or what hello contains would be sent twice
+            self._readers[queue] = lab or ""  # registered late, so that what hello contains is not sent twice
             yield encode_event(
                 "hello",
                 {
@@ -86,7 +90,7 @@ class Hub:
                 asyncio.get_running_loop().call_later(LINGER_S, self._forget, lab)
 
     def send(self, lab: str | None, kind: str, document: JSON) -> None:
-        """Send a message to all who look at a lab; None to all."""
+        """Send a message to the readers of a lab, or to all readers if ``lab`` is None."""
         message = encode_event(kind, document)
         for queue, about in list(self._readers.items()):
             if lab is not None and about != lab:
@@ -129,7 +133,7 @@ class Hub:
         self.send(None, "job", job.document())
 
     async def _watch_lists(self) -> None:
-        """Tell of labs that come and go, and of new runs."""
+        """Poll the lists of labs and runs, broadcast their changes, and start or stop watching labs to match."""
         runs_at = 0.0
         while True:
             labs = await asyncio.to_thread(_labs)
@@ -148,7 +152,7 @@ class Hub:
 
 
 def _is_local(lab: str) -> bool:
-    """Return whether a lab is known to be local. Until its specification is written, it may yet be an attached one."""
+    """Return whether a lab is known to be local. A lab whose spec is not written yet may still be an attached one."""
     return (labs_folder() / lab / lookup.SPEC_NAME).exists() and not lookup.is_attached(lab)
 
 

@@ -1,4 +1,4 @@
-"""What a button is about to do, in words, before it does it; and the command that does it."""
+"""Describes what each action on the page would do, and builds the command that performs it."""
 
 from __future__ import annotations
 
@@ -28,8 +28,15 @@ from outlast.systems.safety import adapted
 
 @dataclass(frozen=True, slots=True)
 class Intent:
-    """Something that can be done. what: in a word or few. lab: "" when it makes its own. words: of the command.
-    says: sentences. harm: whether it breaks or ends something."""
+    """An action that can be previewed or started.
+
+    Attributes:
+        what: A short label, such as ``switchover``.
+        lab: The lab to act on, or "" if the command creates its own.
+        words: The arguments of the ``outlast`` command.
+        says: Sentences that describe the action to the user.
+        harm: Whether the action disrupts a running cluster.
+    """
 
     what: str
     lab: str
@@ -39,7 +46,7 @@ class Intent:
 
 
 async def switchover_intent(lab: str, target: str | None) -> Intent:
-    """Return what a switchover would do. Raises OutlastError when the system cannot do one."""
+    """Return the intent for a switchover. Raises OutlastError if the system does not support one."""
     cluster = _switchable(lab, "switchover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     to = target or "a standby chosen by the cluster manager"
@@ -54,7 +61,6 @@ async def switchover_intent(lab: str, target: str | None) -> Intent:
 
 
 async def failover_intent(lab: str, target: str | None) -> Intent:
-    """Return what a failover on demand would do."""
     cluster = _switchable(lab, "failover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     says = [
@@ -67,7 +73,7 @@ async def failover_intent(lab: str, target: str | None) -> Intent:
 
 
 async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JSON]) -> Intent:
-    """Return what a fault would do, and to whom."""
+    """Return the intent for injecting a fault. Its description names the nodes that the target resolves to now."""
     cluster = lookup.attach(lab, lookup.LOOK)
     kind = adapted(fault(name), cluster)
     given = with_defaults(kind, params)
@@ -105,7 +111,7 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
 
 
 async def healing_intent(lab: str) -> Intent:
-    """Return what healing would undo."""
+    """Return the intent for healing all active faults."""
     cluster = lookup.attach(lab, lookup.LOOK)
     open_ = [
         f"{entry.injection.fault} on {', '.join(entry.injection.targets)}"
@@ -121,7 +127,7 @@ async def healing_intent(lab: str) -> Intent:
 def drill_intent(
     name: str, lab: str | None, system: str | None, sets: Sequence[str], seed: int | None
 ) -> Intent:
-    """Return what a drill would do."""
+    """Return the intent for running a drill, on ``lab`` or else on a temporary lab."""
     if name not in drill_names():
         raise ConfigError(f"unknown drill {name}", hint="list the drills with GET /api/v1/drills")
     if system is not None and system not in preset_names():
@@ -157,7 +163,7 @@ def drill_intent(
 
 
 def fault_documents(lab: str) -> list[dict[str, JSON]]:
-    """Return every fault: whether it can be injected into a lab or why not, on whom best, and its parameters."""
+    """Describe every fault: its parameters, its default target, and whether a lab supports it or why not."""
     cluster = lookup.attach(lab, lookup.LOOK)
     return [_fault_document(adapted(kind, cluster), cluster) for kind in faults()]
 

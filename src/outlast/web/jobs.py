@@ -1,7 +1,8 @@
-"""Work that the page has asked for: each is the command line's own command, in a process of its own.
+"""Runs the actions that the page requests. Each job is an ``outlast`` command in a separate process.
 
-So the page can do nothing that the command line can't, says which command it runs, and neither waits for it nor is
-slowed by it. Stopping one asks it to end as Ctrl-C does: it heals and removes what it made.
+As a result, the page can do only what the command line can, and it can show the command that it runs. The
+server neither waits for the command nor is slowed down by it. Stopping a job sends SIGTERM, which has the same
+effect as Ctrl-C: the command heals its faults and removes what it created.
 """
 
 from __future__ import annotations
@@ -32,8 +33,15 @@ INTERRUPTED: Final = 130
 
 @dataclass(slots=True)
 class CommandJob:
-    """One command. lab: the lab it is about, "" for one that makes its own. said: its newest line. code: None while
-    it runs. verdict, store: of a drill that has ended."""
+    """A command that was started from the page.
+
+    Attributes:
+        lab: The lab that the command acts on, or "" if it creates its own.
+        said: The latest line of progress, or the evidence from the command's result.
+        code: The exit code, or None while the command runs.
+        verdict: The verdict of a finished drill.
+        run: The name under which a finished drill's run is stored.
+    """
 
     id: str
     what: str
@@ -48,13 +56,17 @@ class CommandJob:
     error: str = ""
 
     def document(self) -> dict[str, JSON]:
-        """Return it as JSON."""
+        """Return the job as a JSON object."""
         document: dict[str, JSON] = asdict(self)
         return document
 
 
 class JobList:
-    """All of them. changed: is called with a job whenever it is another than before."""
+    """The running and recently finished jobs.
+
+    Args:
+        changed: Called with a job whenever it starts, reports progress or ends.
+    """
 
     def __init__(self, changed: Callable[[CommandJob], None]) -> None:
         self._changed = changed
@@ -67,11 +79,10 @@ class JobList:
         return list(self._jobs.values())[::-1]
 
     def job(self, ident: str) -> CommandJob | None:
-        """Return a job by its id."""
         return self._jobs.get(ident)
 
     async def start(self, what: str, lab: str, arguments: Sequence[str]) -> CommandJob:
-        """Start ``outlast WORDS --json`` and return its job. Raises ConfigError when too many run."""
+        """Run ``outlast`` with these arguments and ``--json``. Raises ConfigError if too many jobs are running."""
         if len(self._processes) >= RUNNING_MAX:
             raise ConfigError(
                 f"{RUNNING_MAX} commands are already running", hint="wait for one to finish, or stop one"
@@ -85,7 +96,7 @@ class JobList:
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
             limit=LINE_BYTES_MAX,
-            start_new_session=True,  # a Ctrl-C meant for us must not reach it before we have asked it to end
+            start_new_session=True,  # Ctrl-C in the terminal must reach only the server, which stops the jobs
         )
         self._jobs[job.id] = job
         self._processes[job.id] = process
@@ -99,7 +110,7 @@ class JobList:
         return job
 
     def stop(self, ident: str) -> bool:
-        """Ask a job to end; False when there is no such job that runs."""
+        """Ask a job to stop. Return False if no such job is running."""
         process = self._processes.get(ident)
         if process is None:
             return False
@@ -108,7 +119,7 @@ class JobList:
         return True
 
     async def end(self) -> None:
-        """Ask all jobs to end, and wait until they have; who does not in END_TIMEOUT_S is killed."""
+        """Ask all jobs to stop and wait for them. Kill any that are still running after ``END_TIMEOUT_S``."""
         for ident in list(self._processes):
             self.stop(ident)
         if self._tasks:
@@ -135,7 +146,7 @@ class JobList:
         self._changed(job)
 
     async def _listen(self, job: CommandJob, lines: asyncio.StreamReader) -> None:
-        """Keep the newest line that a command says of its progress, and its error."""
+        """Read a command's stderr, and store its latest progress line and its error message in the job."""
         while line := await lines.readline():
             text = line.decode(errors="replace").strip()[:LINE_CHARS_MAX]
             if not text:

@@ -1,4 +1,4 @@
-"""What the page shows of a lab at one moment, and what happened between two moments. Plain values, no I/O."""
+"""Snapshots of a lab for the page, and the log entries that describe their differences. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -13,8 +13,14 @@ from outlast.plugins.monitoring.exporter.sample import NodeSample
 
 @dataclass(frozen=True, slots=True)
 class NodeSnapshot:
-    """A node. role: ``primary``, ``standby``, ``read-only``, ``dcs``, ``balancer``, … or ``silent``. state: its
-    manager's word. lag_bytes: behind the primary, by the primary's word; None when it says nothing."""
+    """The state of one node.
+
+    Attributes:
+        role: For example ``primary``, ``standby``, ``read-only`` or ``dcs``. It is ``silent`` if the node is
+            unreachable, and "" before the first probe.
+        state: The state that the cluster manager reports, or the replication state that the primary reports.
+        lag_bytes: The replication lag that the primary reports for this node, or None if it reports none.
+    """
 
     name: str
     role: str
@@ -28,7 +34,12 @@ class NodeSnapshot:
 
 @dataclass(frozen=True, slots=True)
 class LinkSnapshot:
-    """Something that is done to the way from source to destination. kind: ``cut``, ``slow`` or ``lossy``."""
+    """A network fault on the link from ``source`` to ``destination``.
+
+    Attributes:
+        kind: ``cut``, ``slow`` or ``lossy``.
+        words: A description for the user, such as "100 ms delay".
+    """
 
     source: str
     destination: str
@@ -38,7 +49,7 @@ class LinkSnapshot:
 
 @dataclass(frozen=True, slots=True)
 class OpenFault:
-    """An open injection."""
+    """A fault that has been injected and not yet healed."""
 
     fault: str
     targets: tuple[str, ...]
@@ -53,13 +64,18 @@ _PHASES: Final = {
 }
 
 UNKNOWN: Final = "?"
-"""Who holds the lock before anybody has looked."""
+"""The value of ``LabSnapshot.lock`` until the leader lock is first read."""
 
 
 @dataclass(frozen=True, slots=True)
 class LabSnapshot:
-    """A lab at one moment. missing: what keeps it from being whole, "" when nothing does. lock: who holds the
-    leader's lock, None where there is none or it is free."""
+    """The state of a lab at one moment.
+
+    Attributes:
+        missing: Why the cluster is not healthy, or "" if it is.
+        lock: The holder of the leader lock, or None if the lock is free. It stays ``UNKNOWN`` for a system that
+            has no such lock.
+    """
 
     lab: str
     system: str
@@ -74,14 +90,17 @@ class LabSnapshot:
     run: Live | None = field(default=None)
 
     def document(self) -> dict[str, JSON]:
-        """Return it as JSON, with what is wrong in a sentence."""
+        """Return the snapshot as a JSON object, including ``trouble``."""
         document: dict[str, JSON] = {**asdict(self), "trouble": self.trouble}
         return document
 
     @property
     def trouble(self) -> str:
-        """What is wrong, "" when nothing is: by the nodes as they are shown, which are asked more often than the
-        manager is."""
+        """A description of what is wrong, or "" if nothing is.
+
+        The nodes' own roles take precedence over ``missing``, because the nodes are polled more often than the
+        cluster manager.
+        """
         primaries = [node.name for node in self.nodes if node.role == "primary"]
         silent = [node.name for node in self.nodes if node.role == "silent"]
         if len(primaries) > 1:
@@ -93,7 +112,7 @@ class LabSnapshot:
         return self.missing
 
     def with_node(self, node: NodeSnapshot) -> LabSnapshot:
-        """Return the scene with one node as it is now."""
+        """Return a copy with one node replaced. Its primary is the one on the highest timeline."""
         nodes = tuple(node if known.name == node.name else known for known in self.nodes)
         leads = next((known.name for known in _by_timeline(nodes) if known.role == "primary"), None)
         return replace(self, nodes=nodes, primary=leads)
@@ -112,7 +131,7 @@ def _by_timeline(nodes: tuple[NodeSnapshot, ...]) -> list[NodeSnapshot]:
 
 
 def log_entries(before: LabSnapshot, now: LabSnapshot) -> Iterator[LogEntry]:
-    """Yield what happened between two moments, in words."""
+    """Yield the log entries that describe the changes between two snapshots."""
     was = {node.name: node for node in before.nodes}
     for node in now.nodes:
         yield from _node_entries(was.get(node.name), node)
@@ -161,7 +180,7 @@ def _node_entries(before: NodeSnapshot | None, now: NodeSnapshot) -> Iterator[Lo
 
 
 def run_entries(before: Live | None, now: Live | None) -> Iterator[LogEntry]:
-    """Yield what a run did between two samples."""
+    """Yield the log entries that describe a run's progress between two samples."""
     if now is None:
         return
     if before is None or before.run != now.run:
@@ -178,7 +197,7 @@ def run_entries(before: Live | None, now: Live | None) -> Iterator[LogEntry]:
 
 @dataclass(frozen=True, slots=True)
 class NodeFigures:
-    """A node's figures of one second. Rates per second."""
+    """A node's activity: its current connection counts, and its rates per second."""
 
     connections: int
     reading: int
@@ -191,7 +210,7 @@ class NodeFigures:
 
 
 def figures(before: NodeSample, now: NodeSample, seconds: float) -> NodeFigures:
-    """Return what a node did between two samples, seconds apart; a counter that was reset gives 0."""
+    """Return a node's activity between two samples that are ``seconds`` apart. A counter that was reset gives 0."""
 
     def rate(name: str) -> float:
         grown = int(getattr(now, name)) - int(getattr(before, name))

@@ -1,7 +1,7 @@
-"""Watches one lab for the page: roles three times a second, figures every second.
+"""Watches one lab for the page. It polls the roles three times a second, and the statistics once a second.
 
-A connection a node is kept; what costs more (the manager's word, the consensus store's members) is asked every few
-seconds and whenever a role has changed.
+One connection to each node is kept open. The full cluster view, which includes the cluster manager's state and
+the DCS members, costs more. It is therefore read only every few seconds, and whenever a role changes.
 """
 
 from __future__ import annotations
@@ -41,12 +41,12 @@ from outlast.web.recorded import recorded, run_document
 
 LOOK_S: Final = 0.33
 FIGURES_EVERY: Final = 3
-"""Of the looks at a node, one in so many brings its figures too."""
+"""One in this many probes of a node also reads its statistics."""
 
 LOCK_S: Final = 0.5
 SLOW_S: Final = 10.0
 UNWHOLE_S: Final = 1.0
-"""While something is lacking, so that the page does not say so for long after it has come."""
+"""The polling interval while the cluster is starting or unhealthy. It is short so that recovery shows promptly."""
 
 SOON_S: Final = 0.3
 LOOK_TIMEOUT_S: Final = 1.0
@@ -57,11 +57,16 @@ LOG_ENTRIES_MAX: Final = 200
 LINKS_MAX: Final = 400
 
 Send = Callable[[str, JSON], None]
-"""Is given the kind of a message and its document."""
+"""A function that takes a message's kind and its JSON document."""
 
 
 class LabWatch:
-    """One lab. send: is called with ``scene``, ``figures`` and ``event`` messages, in the order of time."""
+    """Watches one lab, and keeps its latest snapshot, chart points and log entries.
+
+    Args:
+        send: Called with one ``history`` message, and then with ``scene``, ``figures`` and ``event`` messages
+            in chronological order.
+    """
 
     def __init__(self, name: str, send: Send) -> None:
         self.name = name
@@ -74,7 +79,7 @@ class LabWatch:
         self._hurry = asyncio.Event()
 
     async def run(self) -> None:
-        """Watch until cancelled or the lab has gone. A lab that is replaced or resized is looked at anew."""
+        """Watch the lab until cancelled. Attach to it again after an error, or if its members change."""
         points, events = await asyncio.to_thread(recorded, self.name, wall_ms() - FIGURES_KEPT * 1000)
         self.figures.extend(points)
         self.events.extend(events)
@@ -91,7 +96,7 @@ class LabWatch:
             except OutlastError as error:
                 has_started = bool(
                     self.scene.nodes
-                )  # until then, the error is that the lab is still starting
+                )  # before that, an error only means that the lab is still starting
                 if error.message != failure:
                     self._say(LogEntry("bad" if has_started else "plain", error.message))
                 failure = error.message
@@ -106,7 +111,7 @@ class LabWatch:
         )
 
     async def _watch(self, cluster: Cluster) -> None:
-        """Run the looks side by side until the cluster's shape has changed, or one of them finds it gone."""
+        """Run the pollers concurrently, until the cluster's members change or a poller raises an error."""
         looks = [
             self._look_slowly(cluster),
             self._look_at_faults(cluster),
@@ -125,10 +130,10 @@ class LabWatch:
         finally:
             await stop_polling(*tasks)
 
-    # what was seen
+    # Publishing changes
 
     def _show(self, now: LabSnapshot) -> None:
-        """Take a new scene: say what has happened, and send it when it differs."""
+        """Store a new snapshot. If it differs from the previous one, log the changes and send it."""
         before, self.scene = self.scene, now
         if now == before:
             return
@@ -146,7 +151,7 @@ class LabWatch:
     def _node(self, name: str) -> NodeSnapshot:
         return next(node for node in self.scene.nodes if node.name == name)
 
-    # looks
+    # Pollers
 
     async def _look_at_node(self, cluster: Cluster, name: str) -> None:
         assert isinstance(cluster, HasServers)
@@ -166,11 +171,11 @@ class LabWatch:
                 self._lose(name)
             finally:
                 if connection is not None:
-                    connection.pgconn.finish()  # without a word: nobody may be there to hear it
+                    connection.pgconn.finish()  # close without waiting, because the server may be gone
             await asyncio.sleep(LOOK_S)
 
     def _lose(self, name: str) -> None:
-        """A node does not answer; if it led, nobody knows how far behind the others are."""
+        """Mark a node as unreachable. If it was the primary, the lag of the other nodes becomes unknown."""
         led = name == self.scene.primary
         lost = replace(self._node(name), role="silent", state="unreachable", healthy=False, lag_bytes=None)
         now = self.scene.with_node(lost)
@@ -195,7 +200,7 @@ class LabWatch:
             await asyncio.sleep(LOOK_S)
 
     def _take(self, name: str, sample: NodeSample) -> None:
-        """Keep a node's sample: its rates since the one before and, from the primary, its standbys' lags."""
+        """Store a node's sample and update its rates. The primary's sample also updates the standbys' lag."""
         at_ns = now_ns()
         before = self._samples.get(name)
         self._samples[name] = (at_ns, sample)
@@ -259,12 +264,12 @@ class LabWatch:
         while True:
             live = read_live(cluster.lab.folder)
             if live is not None and not live.is_running and self.scene.run is None:
-                live = None  # a run that ended before anybody looked
+                live = None  # ignore a run that ended before the lab was watched
             self._show(replace(self.scene, run=live))
             await asyncio.sleep(2 * LOOK_S)
 
     async def _look_slowly(self, cluster: Cluster) -> None:
-        """Ask for the whole view now and then; ends when the lab's shape is no longer the one that is watched."""
+        """Poll the full cluster view, and return when the lab's members have changed."""
         shape = {member.name for member in cluster.spec.members()}
         while True:
             self._hurry.clear()
@@ -285,7 +290,7 @@ class LabWatch:
             await asyncio.sleep(SOON_S)
 
     async def _tick(self) -> None:
-        """Send the figures of every second."""
+        """Send a chart point every second."""
         while True:
             await asyncio.sleep(1.0)
             run = self.scene.run
@@ -305,7 +310,7 @@ def _published_ms(run: Live) -> int:
 
 
 def link_states(rule: Rule) -> list[LinkSnapshot]:
-    """Return what a rule does to each link it is about, in words."""
+    """Describe a network rule's effect on each link that it applies to."""
     what = rule.conditions
     if what.cuts:
         kind, state = "cut", "blocked" + (f" on port {', '.join(map(str, rule.ports))}" if rule.ports else "")
@@ -326,5 +331,5 @@ def link_states(rule: Rule) -> list[LinkSnapshot]:
 
 
 def _shape(scene: LabSnapshot) -> tuple[object, ...]:
-    """Return what the manager should be asked about anew when it has changed."""
+    """Return the parts of a snapshot whose change triggers an early poll of the full cluster view."""
     return scene.primary, *((node.role, node.state, node.sync) for node in scene.nodes)

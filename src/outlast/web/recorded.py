@@ -17,13 +17,13 @@ RUNS_MAX: Final = 60
 
 
 def run_document(live: Live, at_ms: int) -> JSON:
-    """Return a run's part of a chart point. at_ms: the wall time at which the run published it."""
+    """Return a run's part of a chart point. ``at_ms`` is the wall-clock time at which the run published it."""
     document: JSON = json.loads(json.dumps({**asdict(live), "at_ms": at_ms}))
     return document
 
 
 def recorded(lab: str, since_ms: int) -> tuple[list[JSON], list[JSON]]:
-    """Return the chart points and the log entries that runs on a lab have recorded since then, oldest first."""
+    """Return the chart points and log entries that runs on a lab have recorded since ``since_ms``, oldest first."""
     runs = [read_samples(folder, lab, since_ms) for folder in run_folders()[-RUNS_MAX:]]
     samples = sorted((sample for run in runs for sample in run), key=lambda sample: sample[0])
     entries = sorted((entry for run in runs for entry in _entries(run)), key=lambda entry: entry[0])
@@ -37,7 +37,7 @@ def recorded(lab: str, since_ms: int) -> tuple[list[JSON], list[JSON]]:
 
 
 def _entries(samples: list[tuple[int, Live]]) -> Iterator[tuple[int, LogEntry]]:
-    # Of a long run only the end is left, and its first sample is not its start.
+    # Only the last samples of a long run are available, so the first of them may not be the start of the run.
     before = samples[0][1] if samples and samples[0][1].elapsed_s else None
     for at_ms, live in samples:
         yield from ((at_ms, entry) for entry in run_entries(before, live))

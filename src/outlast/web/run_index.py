@@ -1,4 +1,4 @@
-"""Past runs, as the page lists them. A run's document is read once; runs do not change but by being judged again."""
+"""Summaries of past runs for the page. They are cached, because a run changes only when it is checked again."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ RUN_FILE: Final = "run.json"
 
 
 class RunIndex:
-    """Summaries by name, remembered by their file's time."""
+    """A cache of run summaries by name. An entry is valid as long as its file's modification time is unchanged."""
 
     def __init__(self) -> None:
         self._known: dict[str, tuple[int, dict[str, JSON]]] = {}
 
     def newest(self) -> list[JSON]:
-        """Return the newest runs' summaries, the newest first. Reads only files that are new."""
+        """Return the summaries of the latest runs, newest first. Only new and modified files are read."""
         summaries: list[JSON] = []
         for folder in reversed(run_folders()):
             summary = self._summary(folder)
@@ -33,7 +33,7 @@ class RunIndex:
 
     @staticmethod
     def changed_at(folder: Path) -> float:
-        """Return a number that is another when a run was added, or one of the newest was judged."""
+        """Return a number that changes when a run is added, or when one of the ten newest runs gets a new verdict."""
         newest = sorted(folder.iterdir(), reverse=True)[:10]
         times = [0.0]
         for run in newest:
@@ -53,7 +53,7 @@ class RunIndex:
             document = read_envelope(path, "run", RUN_VERSION)["document"]
             summary = _summary(folder.name, document)
         except (HistoryError, OSError, ValueError, KeyError, TypeError):
-            return None  # still running, or no run of this version
+            return None  # still running, or not in this version's format
         self._known[folder.name] = (changed, summary)
         return summary
 

@@ -1,4 +1,4 @@
-"""Runs the application on 127.0.0.1 and nowhere else, until it is told to stop."""
+"""Serves the web application, on 127.0.0.1 only."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ END_STREAMS_S: Final = 2
 
 
 class _Server(uvicorn.Server):
-    """A uvicorn server that leaves signals to the command line."""
+    """A uvicorn server that leaves signal handling to the CLI."""
 
     @contextlib.contextmanager
     def capture_signals(self) -> Iterator[None]:
-        """Capture none."""
+        """Install no signal handlers."""
         yield
 
 
@@ -54,14 +54,18 @@ def read_token(path: Path) -> str:
 
 
 def new_token() -> str:
-    """Return a token that nobody can guess."""
     return secrets.token_urlsafe(32)
 
 
 async def serve(port: int, token: str, ready: Callable[[str], None]) -> None:
-    """Serve until cancelled. port: 0 for a free one. ready: is told the address once it answers.
+    """Serve the application until cancelled.
 
-    Raises UnavailableError for a port in use.
+    Args:
+        port: The port to listen on, or 0 for any free port.
+        ready: Called with the server's URL as soon as its socket is listening.
+
+    Raises:
+        UnavailableError: The port cannot be used.
     """
     listening = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -89,7 +93,7 @@ async def serve(port: int, token: str, ready: Callable[[str], None]) -> None:
     )
     work = asyncio.create_task(server.serve(sockets=[listening]))
     try:
-        ready(f"http://{ADDRESS}:{bound}/")  # the socket listens: who comes early waits
+        ready(f"http://{ADDRESS}:{bound}/")  # early connections wait in the socket's backlog
         await asyncio.shield(work)
     finally:
         # Streams never end by themselves: end them first, then let the server finish.

@@ -1,4 +1,4 @@
-"""How a request that acts is carried out: told what it would do, or started as a job."""
+"""Handles action requests, by either previewing the action or starting it as a job."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ def _hub_of(request: Request) -> Hub:
 
 
 HubDependency: TypeAlias = Annotated[Hub, Depends(_hub_of)]
-"""The application's hub, as a route's argument."""
+"""A route argument that receives the application's hub."""
 
 
 async def start(hub: Hub, intent: Intent, preview: bool) -> JSONResponse:
-    """Start a job for an intent (202); preview: say what it would do (200)."""
+    """Start a job for an intent (202), or only describe the action (200) if ``preview`` is set."""
     if preview:
         command = " ".join(("outlast", *intent.words))
         said = Preview(what=intent.what, says=list(intent.says), command=command, harm=intent.harm)

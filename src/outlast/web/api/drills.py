@@ -1,4 +1,4 @@
-"""Work: drills, the jobs that run here, and the runs that are stored."""
+"""API routes for drills, this server's jobs and stored runs."""
 
 from __future__ import annotations
 

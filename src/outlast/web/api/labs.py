@@ -1,4 +1,4 @@
-"""Labs: what they look like, and what can be done to one."""
+"""API routes that show the state of a lab and act on it."""
 
 from __future__ import annotations
 

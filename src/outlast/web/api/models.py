@@ -1,4 +1,4 @@
-"""What requests and answers of the control API are made of."""
+"""The request and response models of the control API."""
 
 from __future__ import annotations
 
@@ -83,4 +83,4 @@ ANSWERS: Final[dict[int | str, dict[str, Any]]] = {
     409: {},
     422: {},
 }
-"""What a request that acts may be answered with: what it would do, the job that does it, or why not."""
+"""The possible responses to an action request: a preview, the job that was started, or an error."""
