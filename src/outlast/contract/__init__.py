@@ -1,4 +1,4 @@
-"""The contract kit: pytest cases that a system, fault, workload or check runs against itself.
+"""The contract kit: reusable pytest tests for a system, a fault, a workload or a check.
 
 Subclass a contract in a test file, with a name that starts with ``Test``, and set its attributes::
 

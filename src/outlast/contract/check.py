@@ -42,14 +42,14 @@ def sketch_history(text: str, final: Mapping[str, Sequence[int]] | None = None) 
 
 
 class CheckContract:
-    """What every check promises. Its checker is made as for a drill, so this also tests its declaration.
+    """Tests that every check must pass. The checker is built as for a drill, which also tests its declaration.
 
     Attributes:
-        check: Its name.
-        workload: A workload that it judges.
-        limit: What the drill states for its limit, if anything.
-        passing: A history that it must pass.
-        failing: A history that it must fail.
+        check: The name of the check.
+        workload: A workload to which the check applies.
+        limit: The limit that a drill would set for the check, if any.
+        passing: A history that the check must pass.
+        failing: A history that the check must fail.
     """
 
     check: ClassVar[str]
@@ -59,12 +59,12 @@ class CheckContract:
     failing: ClassVar[History]
 
     def test_it_passes_a_sound_history(self) -> None:
-        """There is no false alarm."""
+        """The check passes a correct history."""
         finding = self._judge(self.passing)
         assert finding.verdict is Verdict.PASS, f"{finding.verdict}: {finding.summary}"
 
     def test_it_fails_a_broken_history(self) -> None:
-        """It can fail, gives a reason, and gives the same finding each time."""
+        """The check fails a broken history, gives a reason, and returns the same finding each time."""
         finding = self._judge(self.failing)
         assert finding.verdict is Verdict.FAIL, f"{finding.verdict}: {finding.summary}"
         assert finding.summary, "the finding has no summary"
@@ -78,7 +78,7 @@ class CheckContract:
         )
 
     def test_it_holds_the_stated_limit(self) -> None:
-        """A stated limit appears in the finding, and a malformed one is refused."""
+        """A configured limit appears in the finding, and a malformed one is rejected."""
         if self.limit is not None:
             assert self._judge(self.failing).limit is not None, "the finding does not include its limit"
         if CHECKS[self.check].limit is not None:
@@ -99,5 +99,5 @@ class CheckContract:
         checkers = [checker for checker in make_checkers(self._terms(self.limit)) if checker.name == name]
         assert checkers, f"no checker named {name} is enabled for the {self.workload} workload"
         finding = checkers[0].check(history, deadline_ns(scaled(_TIMEOUT_S)))
-        json.dumps(asdict(finding))  # a numpy scalar in it would break the run's store
+        json.dumps(asdict(finding))  # a numpy scalar in the finding would make storing the run fail
         return finding

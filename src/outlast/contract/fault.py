@@ -26,14 +26,14 @@ _SEED: Final = 7
 
 
 class FaultContract(LabContract):
-    """What every fault promises. Set ``system`` and ``fault``.
+    """Tests that every fault must pass. Set ``system`` and ``fault``.
 
     Attributes:
-        fault: Its name.
-        target: Where to inject it; by default its ``on``.
-        params: Parameters to inject it with.
-        bad_params: Sets of parameters that it must refuse.
-        effect_timeout_s: How long its effect may take to appear or disappear, on a quiet machine.
+        fault: The name of the fault.
+        target: Where to inject the fault. The default is the fault's ``on``.
+        params: The parameters to inject the fault with.
+        bad_params: Sets of parameters that the fault must reject.
+        effect_timeout_s: How long the effect may take to appear or disappear, on an idle machine.
     """
 
     fault: ClassVar[str]
@@ -72,7 +72,7 @@ class FaultContract(LabContract):
         asyncio.run(self._prepare_only(contract_fault, contract_cluster))
 
     def test_it_takes_effect_and_heals(self, contract_fault: Fault, contract_cluster: Cluster) -> None:
-        """It takes effect, heals from its journal entry alone, can be healed twice, and the cluster recovers."""
+        """The fault takes effect, heals from its journal entry alone and can be healed twice. The cluster recovers."""
         asyncio.run(self._inject_and_heal(contract_fault, contract_cluster))
 
     async def _prepare_only(self, fault: Fault, cluster: Cluster) -> None:
@@ -88,7 +88,8 @@ class FaultContract(LabContract):
     async def _inject_and_heal(self, fault: Fault, cluster: Cluster) -> None:
         targets = await self._targets(fault, cluster)
         params = with_defaults(fault, self.params)
-        # A copy injects, so that what it keeps in its attributes is lost to healing, as for another process.
+        # Inject with a copy of the fault. Healing then cannot rely on state in the fault's attributes, which
+        # would also be missing if another process healed it.
         injector = copy.deepcopy(fault)
         entry = await journal.inject(injector, cluster, targets, params, random.Random(_SEED))
         try:
@@ -119,7 +120,7 @@ class FaultContract(LabContract):
     async def _effect(
         self, fault: Fault, cluster: Cluster, injection: Injection, wanted: Collection[bool]
     ) -> Effect:
-        """Probe until the effect is one of those wanted, or the time is up. Return the last result."""
+        """Probe until ``Effect.bit`` is in ``wanted`` or the timeout expires, and return the last result."""
         results: list[Effect] = []
 
         async def unmet() -> str:

@@ -16,16 +16,20 @@ from outlast.config import ClusterSpec, load_cluster
 from outlast.systems.base import Cluster
 
 ODD_FOLDER: Final = 'st ate\'s %d é "q" ' + "x" * 100
-"""A legal name for a state directory. It breaks programs that pass paths to a shell or use them for sockets."""
+"""A valid but awkward name for a state directory.
+
+It exposes programs that pass paths to a shell or use them for Unix sockets.
+"""
 
 
 @contextmanager
 def lab_up(
     state: Path, name: str, spec: ClusterSpec, then: Callable[[Cluster], Awaitable[None]] | None = None
 ) -> Iterator[str]:
-    """Keep a lab up for a with block and yield its name. Fails if its removal leaves anything behind.
+    """Run a lab for the duration of a ``with`` block, and yield its name. Fails if its removal leaves anything behind.
 
-    The lab outlives the event loop that made it, so that each test can attach from its own. It ends with this process.
+    The lab outlives the event loop that created it, so that each test can attach from its own loop. It ends
+    with this process.
 
     Args:
         state: The state directory to use.

@@ -41,16 +41,20 @@ _PASSWORD_LENGTH_MIN: Final = 12
 
 
 class SystemContract(LabContract):
-    """What every system promises. Set ``system``.
+    """Tests that every system must pass. Set ``system``.
 
     Attributes:
-        unchecked_capabilities: Those that the cluster claims only because a method has that name for another purpose.
+        unchecked_capabilities: Capabilities whose signatures are not checked, because the cluster matches them
+            only through an unrelated method of the same name.
     """
 
     unchecked_capabilities: ClassVar[tuple[str, ...]] = ()
 
     def test_its_capabilities_fit_their_protocols(self) -> None:
-        """A cluster has a capability if it has methods of those names, so an unrelated ``connect`` claims one."""
+        """The methods of each capability have the right signatures.
+
+        Capabilities are detected by method name, so an unrelated method called ``connect`` would claim one.
+        """
         cluster = unstarted(self.spec(), "client-1")
         for capability, protocol in CAPABILITIES.items():
             if capability in self.unchecked_capabilities or not isinstance(cluster, protocol):
@@ -72,7 +76,7 @@ class SystemContract(LabContract):
         assert len(view.primaries) <= 1, f"several primaries: {view.primaries}"
 
     def test_another_process_finds_it(self, contract_cluster: Cluster) -> None:
-        """``attach`` needs only the lab's directory, not the memory of the process that deployed."""
+        """``attach`` works from the lab's directory alone, without the state of the process that created the lab."""
         timeout_s = self.healthy_timeout_s
         command = [sys.executable, "-c", _PRINT_PRIMARY, contract_cluster.lab.name, str(timeout_s)]
         done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(2 * timeout_s))
@@ -102,7 +106,7 @@ class SystemContract(LabContract):
         assert not exposed, f"a password is exposed in {exposed}"
 
     def test_a_node_restarts(self, contract_cluster: Cluster) -> None:
-        """A node without power is shown as unhealthy, and comes back. It also comes back from ``outlast stop``."""
+        """A powered-off node is reported as unhealthy, and then recovers. It also recovers from ``outlast stop``."""
         asyncio.run(self._power_cycle(contract_cluster))
 
     def test_it_leaves_nothing_behind(self, contract_cluster: Cluster) -> None:

@@ -22,14 +22,14 @@ from outlast.systems.base import Cluster
 
 
 class WorkloadContract(LabContract):
-    """What every workload promises. Set ``system`` and ``workload``.
+    """Tests that every workload must pass. Set ``system`` and ``workload``.
 
     Attributes:
-        workload: Its name.
-        params: Its section of a drill: its own parameters, ``clients``, ``rate``.
-        bad_params: Sets of parameters that it must refuse.
-        reads_back: False for a workload that has no final read, and is judged by its operations alone.
-        duration_s: How long the load runs.
+        workload: The name of the workload.
+        params: The workload's section of a drill: its own parameters, ``clients`` and ``rate``.
+        bad_params: Sets of parameters that the workload must reject.
+        reads_back: False for a workload that has no final read, and is checked by its operations alone.
+        duration_s: How long the workload runs.
     """
 
     workload: ClassVar[str]
