@@ -1,7 +1,8 @@
-"""A lab without isolation, for unit tests: hosts are folders, programs are plain child processes.
+"""A lab without isolation, for unit tests. Hosts are directories, and programs are plain child processes.
 
-No namespaces, no network of its own, never used by a command. It keeps the promises of the protocols that do not
-need the kernel; tests/contract runs it through the same suite as the real ones.
+It has no namespaces and no network of its own, and no command uses it. It implements the parts of the host and
+lab protocols that need no kernel support. tests/contract runs the same suite against it as against the real
+labs.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from outlast.testing.fake_net import FakeNet
 
 
 class FakeProcess:
-    """A child process of the tool."""
+    """A plain child process."""
 
     def __init__(self, name: str, process: asyncio.subprocess.Process) -> None:
         self.name = name
@@ -30,13 +31,13 @@ class FakeProcess:
         self.pid = process.pid
 
     async def wait(self, timeout_s: float) -> int:
-        """Return its exit status. Raises TimeoutError."""
+        """Wait for the process to exit, and return its exit status. Raises TimeoutError."""
         async with asyncio.timeout(timeout_s):
             return await self.process.wait()
 
 
 class FakeHost:
-    """A folder and the processes started from it."""
+    """A host that consists of a directory and the processes started in it."""
 
     image: str | None = None
 
@@ -48,11 +49,10 @@ class FakeHost:
         self._started: list[FakeProcess] = []
 
     async def power_on(self) -> None:
-        """Let programs start again."""
         self.is_on = True
 
     async def power_off(self) -> None:
-        """Kill everything that was started here."""
+        """Kill every process that was started on this host."""
         for started in self._started:
             if started.process.returncode is None:
                 os.killpg(started.pid, signals.SIGKILL)
@@ -65,7 +65,7 @@ class FakeHost:
     clock = None
 
     async def plug(self, plugged: bool) -> None:
-        """There is no cable: nothing happens."""
+        """Do nothing: a fake host has no network link."""
 
     async def spawn(self, program: Program) -> FakeProcess:
         """Start a program that writes to its log."""
@@ -73,7 +73,7 @@ class FakeHost:
             return await self._start(program, asyncio.subprocess.DEVNULL, log.fileno(), log.fileno())
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Run a program to its end."""
+        """Run a program to completion."""
         pipe = asyncio.subprocess.PIPE
         started = await self._start(program, pipe, pipe, pipe)
         try:
@@ -119,7 +119,7 @@ class FakeHost:
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Signal by name or pid; with tree the whole process group."""
+        """Signal processes by name or PID. With ``tree``, signal their process groups."""
         reached = []
         for started in self._started:
             if started.process.returncode is None and (started.name == name or started.pid in pids):
@@ -128,13 +128,11 @@ class FakeHost:
         return reached
 
     async def processes(self) -> list[ProcessInfo]:
-        """Return what runs."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         return [ProcessInfo(o.pid, 1, o.name, "S") for o in self._started if o.process.returncode is None]
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:
-        """Write a file."""
         place = self._inside(path)
         place.parent.mkdir(parents=True, exist_ok=True)
         place.write_bytes(data)
@@ -142,7 +140,6 @@ class FakeHost:
         return place
 
     async def get(self, path: str) -> bytes:
-        """Read a file."""
         try:
             return self._inside(path).read_bytes()
         except OSError as error:
@@ -156,7 +153,7 @@ class FakeHost:
 
 
 class FakeLab:
-    """Fake hosts in one folder."""
+    """A lab of fake hosts in one directory."""
 
     runtime = "fake"
 
@@ -169,15 +166,14 @@ class FakeLab:
 
     @property
     def hosts(self) -> Mapping[str, FakeHost]:
-        """All hosts by name."""
         return self._hosts
 
     def lacks(self, ability: Ability) -> str | None:
-        """Nothing but folders and processes is here."""
+        """Return why the ability is unavailable. A fake lab supports none."""
         return f"a fake lab does not support {ability}"
 
     async def add_host(self, name: str, address: str, *, power: bool = True) -> FakeHost:
-        """Make a host and switch it on unless told not to."""
+        """Create a host, and power it on if ``power`` is set."""
         if name in self._hosts:
             raise HostError(f"{self.name}: host {name} already exists", errno=errno.EEXIST)
         if any(host.address == address for host in self._hosts.values()):
@@ -189,26 +185,25 @@ class FakeLab:
         return host
 
     async def remove_host(self, name: str) -> None:
-        """Switch a host off and forget it."""
         await self._hosts[name].power_off()
         del self._hosts[name]
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Run a program in the lab's folder."""
+        """Run a program in the lab's directory."""
         host = FakeHost(self.folder, self.name, "")
         host.is_on = True
         return await host.run(program, timeout_s=timeout_s, stdin=stdin)
 
     async def preload(self, modules: Sequence[str]) -> None:
-        """Nothing to share between plain processes."""
+        """Do nothing: plain child processes cannot share preloaded modules."""
 
     async def publish(self, name: str, address: str, target_port: int, port: int | None) -> PublishedPort:
-        """Only note it: the fake's programs listen on the machine itself."""
+        """Record the port without forwarding it, because a fake lab's programs already listen on this machine."""
         self.published[name] = PublishedPort(name, port or target_port, address, target_port)
         return self.published[name]
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
-        """Connect to the machine's own loopback."""
+        """Connect to ``port`` on this machine's loopback interface. ``address`` is ignored."""
         async with asyncio.timeout(timeout_s):
             sock = socket.socket()
             sock.setblocking(False)
@@ -220,7 +215,7 @@ class FakeLab:
             return sock
 
     async def destroy(self) -> None:
-        """Switch all hosts off and remove the folder."""
+        """Power off all hosts and remove the lab's directory."""
         for host in self._hosts.values():
             await host.power_off()
         shutil.rmtree(self.folder, ignore_errors=True)

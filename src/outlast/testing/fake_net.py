@@ -1,4 +1,4 @@
-"""A net without packets, for unit tests of faults: keeps rules as a real one does and measures what they say."""
+"""A fake network for unit tests of faults. It sends no packets, and computes its measurements from its rules."""
 
 from __future__ import annotations
 
@@ -13,7 +13,12 @@ WIRE_MS: Final = 0.1
 
 
 class FakeNet:
-    """Rules by id over named hosts. deaf: rules are accepted and do nothing, as a fault that does not bite."""
+    """Stores the network rules between named hosts.
+
+    Attributes:
+        deaf: Rules are accepted but do nothing, which simulates a fault that does not take effect.
+        refuses: The reason to report for every feature being unavailable, or None if all are available.
+    """
 
     def __init__(
         self, hosts: Mapping[str, object], *, deaf: bool = False, refuses: str | None = None
@@ -26,19 +31,16 @@ class FakeNet:
         self.open_connections: list[str] = []
 
     def unavailable(self, conditions: Conditions) -> str | None:
-        """Return the reason it was made with."""
         return self.refuses
 
     def unavailable_reset(self) -> str | None:
-        """Return the reason it was made with."""
         return self.refuses
 
     def mechanisms(self) -> dict[str, str | None]:
-        """Return the reason it was made with, for everything."""
         return dict.fromkeys(KernelPart, self.refuses)
 
     async def plan(self, rules: Sequence[Rule]) -> RulePlan:
-        """Number the rules."""
+        """Assign IDs to the rules."""
         self._check({name for rule in rules for name in (*rule.sources, *rule.destinations)})
         first = self._last_id + 1
         self._last_id += len(rules)
@@ -46,7 +48,6 @@ class FakeNet:
         return RulePlan(planned, ("none (fake network)",))
 
     async def apply(self, rules: Sequence[Rule]) -> None:
-        """Keep the rules."""
         ids = {rule.id for rule in rules}
         known = range(1, self._last_id + 1)
         if len(ids) < len(rules) or any(given not in known or given in self._rules for given in ids):
@@ -54,14 +55,13 @@ class FakeNet:
         self._rules |= {rule.id: rule for rule in rules}
 
     async def heal(self, ids: Sequence[int] | None = None) -> tuple[int, ...]:
-        """Forget rules."""
+        """Remove the rules with these IDs, or all rules. Return the IDs that were removed."""
         gone = tuple(rule_id for rule_id in (self._rules if ids is None else ids) if rule_id in self._rules)
         for rule_id in gone:
             del self._rules[rule_id]
         return gone
 
     async def active(self) -> tuple[Rule, ...]:
-        """Return the rules kept."""
         return tuple(self._rules.values())
 
     async def probe(
@@ -75,7 +75,10 @@ class FakeNet:
         port: int = 0,
         size_bytes: int = 64,
     ) -> Measurement:
-        """Return what the rules say a datagram meets; shares are met exactly, jitter by turns."""
+        """Compute the measurement that the rules imply.
+
+        Nothing is random: percentages are applied exactly, and jitter is alternately subtracted and added.
+        """
         self._check((src, dst))
         met = [rule.conditions for rule in self._meeting(src, dst, port) if rule.packets is Packets.ALL]
         delay_ms = WIRE_MS + sum(conditions.delay_ms for conditions in met)
@@ -94,7 +97,6 @@ class FakeNet:
     async def probe_all(
         self, links: Sequence[Link], *, count: int = 5, interval_ms: float = 1.0, patience_ms: float = 250.0
     ) -> tuple[Measurement | None, ...]:
-        """Probe one after the other."""
         return tuple(
             [
                 await self.probe(
@@ -107,7 +109,7 @@ class FakeNet:
     async def probe_rate(
         self, src: str, dst: str, *, duration_ms: float = 500.0, size_bytes: int = 1400, port: int = 0
     ) -> Measurement:
-        """Return the tightest rate."""
+        """Report the lowest rate limit on the link as the measured rate."""
         rates = [
             rule.conditions.rate_kbit for rule in self._meeting(src, dst, port) if rule.conditions.rate_kbit
         ]
@@ -116,7 +118,7 @@ class FakeNet:
     async def converse(
         self, src: str, dst: str, *, patience_ms: float = 500.0, port: int = 0
     ) -> Conversation:
-        """Return how a connection would go."""
+        """Compute how the rules would affect opening, using and closing a TCP connection."""
         there, back = self._meeting(src, dst, port), self._meeting(dst, src, port)
         if any(rule.conditions.cuts and rule.packets is Packets.ALL for rule in there + back):
             return Conversation(src, dst, None, None, None)
@@ -127,13 +129,13 @@ class FakeNet:
     async def connections(
         self, sources: Sequence[str], destinations: Sequence[str], ports: Sequence[int] = ()
     ) -> tuple[str, ...]:
-        """Return the connections that were put here."""
+        """Return ``open_connections``, which the test fills in."""
         return tuple(self.open_connections)
 
     async def reset(
         self, sources: Sequence[str], destinations: Sequence[str], ports: Sequence[int] = ()
     ) -> tuple[str, ...]:
-        """Break the connections that were put here, unless deaf."""
+        """Return ``open_connections``, and clear them unless the network is ``deaf``."""
         broken = tuple(self.open_connections)
         if not self.deaf:
             self.open_connections.clear()

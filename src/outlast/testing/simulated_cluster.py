@@ -1,7 +1,8 @@
-"""A cluster in memory, for unit tests of faults: hosts, processes, disks and servers are state and nothing else.
+"""An in-memory cluster for unit tests of faults. Its hosts, processes, disks and servers are only data.
 
-Whatever is asked of it is done between two steps, and a test may interrupt at any step: before it nothing of that
-request is done, after it all of it. ``in_force`` is what a fault could have left behind.
+Each request to the cluster runs between two steps, and a test can interrupt the caller at any step. At the
+first step, none of the request has been done; at the second, all of it has. ``in_force`` returns the state that
+a fault could have left behind.
 """
 
 from __future__ import annotations
@@ -31,18 +32,22 @@ DATA_FILE: Final = "data/base/1/2608"
 BALLAST: Final = ".ballast"
 PAGE_BYTES: Final = 8192
 
-_sleep = asyncio.sleep  # tests put a step in its place
+_sleep = asyncio.sleep  # saved because tests replace asyncio.sleep with a step
 
 
 class Steps:
-    """Counts the places at which the tool may be interrupted. at: is told each number, and may raise or cancel."""
+    """Counts the points at which Outlast can be interrupted.
+
+    Attributes:
+        at: Called with the number of each step. It may raise an exception or cancel the task.
+    """
 
     def __init__(self) -> None:
         self.count = 0
         self.at: Callable[[int], None] | None = None
 
     async def step(self) -> None:
-        """Be at such a place."""
+        """Count an interruption point, and yield to the event loop."""
         self.count += 1
         if self.at is not None:
             self.at(self.count)
@@ -50,7 +55,7 @@ class Steps:
 
 
 class Stepped:
-    """Something whose coroutines have a step before and one after them."""
+    """A proxy that adds a step before and after each coroutine method of an object."""
 
     def __init__(self, inner: object, steps: Steps) -> None:
         self._inner = inner
@@ -72,7 +77,7 @@ class Stepped:
 
 @dataclass
 class _Running:
-    """A process. ending: it was told to end, and does so once it has been looked at again."""
+    """A simulated process. If ``ending`` is set, it was asked to stop, and exits after the next process listing."""
 
     name: str
     state: str = "S"
@@ -80,7 +85,7 @@ class _Running:
 
 
 class SimulatedDisk:
-    """A disk that is stopped or not, and held to a pace or not."""
+    """A disk that only records whether it is stopped, and its speed limit."""
 
     pace_means = "none (simulated)"
 
@@ -89,34 +94,31 @@ class SimulatedDisk:
         self.pace: DiskPace | None = None
 
     async def stop(self) -> None:
-        """Nothing reaches it any more."""
         self.is_stopped = True
 
     async def drop_unwritten(self) -> None:
-        """Nothing was on its way."""
+        """Do nothing: a simulated disk has no unwritten data."""
 
     async def fail(self) -> None:
-        """The same: it can be read and not written."""
+        """Make the disk reject writes, which the simulation treats like a stopped disk."""
         self.is_stopped = True
 
     async def start(self) -> None:
-        """It takes writes again."""
         self.is_stopped = False
 
     async def sync(self) -> None:
-        """There is nothing to wait for."""
+        """Do nothing: a simulated disk has no unwritten data."""
 
     async def set_pace(self, pace: DiskPace | None) -> None:
-        """Hold it to a pace."""
         self.pace = pace
 
     def volume(self, name: str) -> SimulatedDisk:
-        """It stands for all disks of its host."""
+        """Return this disk, which stands for every volume of its host."""
         return self
 
 
 class SimulatedMemory:
-    """A limit, or none."""
+    """Records a host's memory limit and its number of OOM kills."""
 
     means = "none (simulated)"
 
@@ -125,28 +127,26 @@ class SimulatedMemory:
         self.kills: int | None = None
 
     async def limit(self, pids: Sequence[int], limit_bytes: int) -> None:
-        """Note the limit."""
         self.limit_bytes, self.kills = limit_bytes, self.kills or 0
 
     async def free(self) -> None:
-        """Lift it."""
+        """Remove the limit."""
         self.limit_bytes = self.kills = None
 
 
 @dataclass
 class SimulatedClock:
-    """A clock that shows what it was set to."""
+    """A clock that only records its offset and its speed."""
 
     offset_s: float = 0.0
     pace: float = 1.0
 
     def set(self, offset_s: float, pace: float = 1.0) -> None:
-        """Set it."""
         self.offset_s, self.pace = offset_s, pace
 
 
 class SimulatedHost:
-    """A machine: processes by pid, a cable, a disk, memory and a clock."""
+    """A simulated machine with processes, a network link, a disk, memory and a clock."""
 
     def __init__(
         self, name: str, address: str, folder: Path, belongs: tuple[str, ...], steps: Steps, pids: Any
@@ -164,17 +164,16 @@ class SimulatedHost:
         self.start_missing()
 
     def start_missing(self) -> None:
-        """Start what belongs here and does not run."""
+        """Start each of the host's usual processes that is not running."""
         for name in self.belongs:
             if not self.pids_of(name):
                 self._running[next(self._pids)] = _Running(name)
 
     def pids_of(self, name: str) -> list[int]:
-        """Return the pids of what runs under a name."""
         return [pid for pid, process in self._running.items() if process.name == name]
 
     def end(self, pid: int) -> None:
-        """End a process. A server takes its receiver with it, and starts another when that ends alone."""
+        """End a process. The WAL receiver ends with its server, and is restarted if it ends alone."""
         name = self._running.pop(pid).name
         if name == SERVER:
             self.server.crash()
@@ -184,15 +183,13 @@ class SimulatedHost:
             self._running[next(self._pids)] = _Running(RECEIVER)
 
     async def put(self, path: str, data: bytes) -> None:
-        """Write a file."""
         (self.folder / path).write_bytes(data)
 
     async def get(self, path: str) -> bytes:
-        """Read a file."""
         return (self.folder / path).read_bytes()
 
     async def processes(self) -> list[ProcessInfo]:
-        """Return what runs; what was told to end is seen once more."""
+        """List the processes. One that was asked to stop is listed one last time, unless it is suspended."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         seen = [ProcessInfo(pid, INIT, process.name, process.state) for pid, process in self._running.items()]
@@ -209,14 +206,14 @@ class SimulatedHost:
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Stop, continue, kill, or tell to end."""
+        """Suspend, resume or kill processes. Any other signal asks them to stop."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         reached = [pid for pid in pids if pid in self._running]
         for pid in reached:
             process = self._running.get(pid)
             if process is None:
-                continue  # it went with one before it
+                continue  # it ended together with an earlier process in the list
             match number:
                 case signals.SIGSTOP:
                     process.state = "T"
@@ -232,7 +229,7 @@ class SimulatedHost:
         return reached
 
     async def spawn(self, program: Program) -> None:
-        """Start a program; psql opens a session of its own."""
+        """Start a program. For psql, also open a session on the server."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         self._running[next(self._pids)] = _Running(program.name)
@@ -241,7 +238,7 @@ class SimulatedHost:
             self.server.sessions.append(command.partition("application_name=")[2].split()[0])
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Answer the two programs that faults run: one tells when init was booted, one times the disk."""
+        """Simulate the two programs that faults run: one reads the start time of init, and one times the disk."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         if program.name == "cat":
@@ -250,13 +247,13 @@ class SimulatedHost:
         return Completed(0, "0.1 0.1 0.1 0.1", "")
 
     async def plug(self, plugged: bool) -> None:
-        """Plug the cable in or pull it."""
+        """Connect or disconnect the network link."""
         if plugged and not self.is_on:
             raise HostError(f"cannot reconnect the network link of {self.name}: the host is powered off")
         self.is_plugged = plugged
 
     async def power_off(self) -> None:
-        """Pull the cable, then end everything."""
+        """Disconnect the network link, and then end every process."""
         self.is_plugged = False
         await self._steps.step()
         self.is_on = False
@@ -264,14 +261,14 @@ class SimulatedHost:
         self.server.crash()
 
     async def power_on(self) -> None:
-        """Boot; nothing runs yet."""
+        """Boot the host without starting any of its processes."""
         if not self.is_on:
             self.is_on = self.is_plugged = True
             self.boots += 1
 
     @property
     def in_force(self) -> dict[str, object]:
-        """What a fault could have left here."""
+        """The state that a fault could have left behind on this host."""
         shown = Counter((process.name, process.state) for process in self._running.values())
         data = self.folder / DATA_FILE
         return {
@@ -290,7 +287,7 @@ class SimulatedHost:
 
 @dataclass
 class SimulatedLab:
-    """Hosts on a net of rules."""
+    """Simulated hosts on a fake network."""
 
     folder: Path
     hosts: dict[str, Any]
@@ -298,15 +295,18 @@ class SimulatedLab:
     name: str = "simulated"
 
     def lacks(self, _ability: Ability) -> str | None:
-        """Return None: its hosts have everything."""
+        """Return None: the simulated hosts support every ability."""
         return None
 
 
 @dataclass
 class SimulatedCluster(ProbedServers):
-    """A Patroni cluster whose first node is its primary, with every capability that a fault may ask for.
+    """A Patroni cluster whose first node is its primary, with every capability that a fault may need.
 
-    folder: of the lab, where the journal is. Cheap: no process is started and nothing waits.
+    It is cheap, because it starts no processes and never waits.
+
+    Attributes:
+        folder: The lab's directory, which holds the fault journal.
     """
 
     spec: ClusterSpec
@@ -333,19 +333,19 @@ class SimulatedCluster(ProbedServers):
         self._restarts = 0
 
     async def in_force(self) -> dict[str, object]:
-        """Return all that a fault could have left in the cluster."""
+        """Return all the state that a fault could have left behind in the cluster."""
         return {
             "rules": [rule.id for rule in await self.real_net.active()],
             **{name: host.in_force for name, host in self.hosts.items()},
         }
 
     async def primary(self) -> str | None:
-        """Return the node whose server takes writes."""
+        """Return the node that accepts writes."""
         await self.steps.step()
         return next((node.name for node in self.spec.nodes if self._is_primary(node.name)), None)
 
     async def view(self) -> ClusterView:
-        """Return a whole cluster."""
+        """Return a view that always reports the cluster as healthy."""
         primary = await self.primary()
         nodes = tuple(
             NodeView(
@@ -362,7 +362,7 @@ class SimulatedCluster(ProbedServers):
         return ClusterView(True, primary, nodes)
 
     async def start_node(self, node: str) -> None:
-        """Start what belongs on a node."""
+        """Start the node's missing processes, if it is powered on."""
         await self.steps.step()
         host = self.hosts[node]
         if host.is_on:
@@ -370,23 +370,21 @@ class SimulatedCluster(ProbedServers):
         await self.steps.step()
 
     async def connect(self, node: str, **_options: object) -> Any:
-        """Connect to a node's server."""
         await self.steps.step()
         return Stepped(SimulatedConnection(self.hosts[node].server), self.steps)
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Name what runs on a node, its manager first."""
+        """Return the names of a node's processes, with the cluster manager first."""
         return tuple(name for name in self.hosts[node].belongs if name != RECEIVER)
 
     async def process_ids(self, node: str, process: str) -> list[int]:
-        """Return the pids of a process."""
         if not self.hosts[node].is_on:
             return []
         processes: list[ProcessInfo] = await self.lab.hosts[node].processes()
         return [info.pid for info in processes if info.name == process]
 
     async def switchover(self, target: str | None) -> str:
-        """Move the primary to the second node."""
+        """Make the second node the primary, regardless of ``target``."""
         await self.steps.step()
         old, new = self.spec.nodes[0].name, self.spec.nodes[1].name
         self.hosts[old].server.in_recovery, self.hosts[new].server.in_recovery = True, False
@@ -396,24 +394,23 @@ class SimulatedCluster(ProbedServers):
     failover = switchover
 
     async def restart(self, node: str) -> None:
-        """Restart a server."""
+        """Count a restart, which changes ``started_at``."""
         await self.steps.step()
         self._restarts += 1
 
     async def started_at(self, node: str) -> str | None:
-        """Return which start of the server this is."""
+        """Return the number of restarts, which stands in for the server's start time."""
         return str(self._restarts)
 
     async def leader_record(self) -> str | None:
-        """Return who holds the leader's lock."""
+        """Return the holder of the leader lock, which is always the primary."""
         return await self.primary()
 
     async def dcs_leader(self) -> str | None:
-        """Return the first member of the DCS that runs."""
+        """Return the first DCS member that is running."""
         return next((member.name for member in self.spec.dcs if self.hosts[member.name].pids_of(DCS)), None)
 
     def log_files(self, node: str) -> Mapping[str, Path]:
-        """There are no logs."""
         return {}
 
     def _is_primary(self, node: str) -> bool:

@@ -1,6 +1,6 @@
-"""Histories of simulated stores that are correct: what the checkers are measured on, and must never accuse.
+"""Generates correct histories by simulation, to benchmark the checkers and to test them for false alarms.
 
-The stores are serial: an op takes effect at one instant between its invocation and its completion.
+The simulated stores are serial: an operation takes effect at one instant between its invocation and its completion.
 """
 
 from __future__ import annotations
@@ -25,10 +25,12 @@ def register_history(
     crash_share: float = 0.0,
     stale_at: int | None = None,
 ) -> Ops:
-    """Return n reads and writes of one register, half each, by clients that overlap at random.
+    """Return ``n`` operations on one register, half reads and half writes, by clients that overlap at random. O(n).
 
-    values: how many there are to write. crash_share: share of ops that never complete, half of which take
-    effect. stale_at: the first read from this op on returns a value that was never written. O(n).
+    Args:
+        values: The number of distinct values to write.
+        crash_share: The fraction of operations that never complete. Half of them take effect.
+        stale_at: If set, the first successful read from this index on returns a value that was never written.
     """
     rng = random.Random(seed)
     state = NONE
@@ -74,10 +76,13 @@ def register_history(
 
 
 def distinct_history(model: str, n: int, *, processes: int = 100, seed: int = 1) -> Ops:
-    """Return n ops of an object to which each value is written once.
+    """Return ``n`` operations on an object to which each value is written only once. O(n log n).
 
-    model: ``register``, ``queue`` or ``stack``; value i is written by op i, half of the ops write. An op takes effect
-    at one instant and overlaps with up to processes others. O(n log n).
+    Half of the operations are writes, and the i-th operation to take effect writes the value i. An operation
+    takes effect at one instant, and overlaps with up to ``processes`` others.
+
+    Args:
+        model: ``register``, ``queue`` or ``stack``.
     """
     rng = np.random.default_rng(seed)
     number = np.arange(n, dtype=np.int64)
@@ -135,11 +140,15 @@ def _ops_from(column: npt.NDArray[np.int64], f_names: tuple[str, ...]) -> Ops:
 def list_append_history(
     n: int, *, processes: int = 16, slots: int = 10, writes_per_key: int = 32, seed: int = 1
 ) -> Txns:
-    """Return n strictly serializable transactions of 1 to 4 micro-operations, half of them appends.
+    """Return ``n`` strictly serializable transactions of 1 to 4 micro-operations, half of which are appends.
 
-    slots: keys in use at any time. writes_per_key: appends until a key is retired; reads average half as many
-    elements. A transaction takes effect at one instant; its client overlaps with up to processes / 2 others. Time and
-    memory O(elements).
+    A transaction takes effect at one instant, and overlaps with up to ``processes / 2`` others. Time and memory
+    are O(elements).
+
+    Args:
+        slots: The number of keys in use at any time.
+        writes_per_key: The number of appends after which a key is retired. On average, a read returns half as
+            many elements.
     """
     rng = np.random.default_rng(seed)
     sizes = rng.integers(1, 5, n)
@@ -181,10 +190,12 @@ def list_append_history(
 def serial_history(
     n: int, *, lists: bool, processes: int = 5, keys: int = 3, seed: int = 1, ok_share: float = 0.85
 ) -> Ops:
-    """Return n transactions of 1 to 4 micro-operations on a serial store, as a run would record them.
+    """Return ``n`` transactions of 1 to 4 micro-operations on a serial store, as a run would record them.
 
-    lists: append to lists and read them, or write and read registers. ok_share: share of transactions that
-    are acknowledged; of the others half fail and half end unknown, half of those having taken effect.
+    Args:
+        lists: Append to lists and read them, instead of writing and reading registers.
+        ok_share: The fraction of transactions that are acknowledged. Half of the others fail. The rest have an
+            unknown outcome, and half of those take effect.
     """
     rng = random.Random(seed)
     pairer = EventPairer()

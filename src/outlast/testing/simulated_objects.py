@@ -1,4 +1,4 @@
-"""Histories of many clients on one correct object, of any model that has a cliff: for tests and benchmarks."""
+"""Generates correct histories of many concurrent clients on one object, for tests and benchmarks."""
 
 from __future__ import annotations
 
@@ -24,10 +24,11 @@ _QUESTIONS: Final = ("read", "get", "dequeue", "pop")
 def concurrent_history(
     model: str, n: int, *, processes: int, values: int | None = 5, crash_share: float = 0.0, seed: int = 1
 ) -> Ops:
-    """Return n linearizable ops.
+    """Return ``n`` linearizable operations. O(n · size of the state).
 
-    values: how many there are to write; None makes each unique. crash_share: share of ops whose outcome is unknown,
-    half of which take effect. O(n · size of the state).
+    Args:
+        values: The number of distinct values to write, or None to make every value unique.
+        crash_share: The fraction of operations whose outcome is unknown. Half of them take effect.
     """
     rng, pairer = random.Random(seed), EventPairer()
     state: Any = {"multi-register": {}, "counter": 0, "set": set(), "queue": [], "stack": [], "kv": ""}.get(

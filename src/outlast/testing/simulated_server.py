@@ -1,4 +1,4 @@
-"""A PostgreSQL server in memory: it knows the statements of our faults, and what of them lasts."""
+"""An in-memory PostgreSQL server that supports the statements that faults run, and tracks their lasting effects."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ Rows = list[tuple[Any, ...]]
 
 
 class SimulatedServer:
-    """The server of a host: settings, sessions, slots and whether it replays."""
+    """A host's server, with its settings, sessions, replication slots and WAL replay state."""
 
     def __init__(self, host: Any) -> None:
         self.host = host
         self.in_recovery = False
         self.written: dict[str, str] = {}  # ALTER SYSTEM
         self.settings: dict[str, str] = {}  # as reloaded
-        self.sessions: list[str] = []  # application names that stay
+        self.sessions: list[str] = []  # the application names of long-lived sessions
         self.clients = [9001, 9002]
         self.slots = {"standby": 9101}
         self.is_paused = False
@@ -29,7 +29,7 @@ class SimulatedServer:
 
     @property
     def in_force(self) -> dict[str, object]:
-        """What a fault could have left."""
+        """The state that a fault could have left behind on this server."""
         return {
             "written": dict(self.written),
             "settings": dict(self.settings),
@@ -39,29 +39,28 @@ class SimulatedServer:
         }
 
     def crash(self) -> None:
-        """End: sessions go, replay goes on at the next start."""
+        """Drop all sessions. A pause of WAL replay does not survive the crash either."""
         self.sessions.clear()
         self.is_paused = False
 
     def check(self) -> None:
-        """Raise what a client gets when nothing serves."""
+        """Raise a connection error if the server is not running."""
         if not self.host.is_on or not self.host.pids_of("postgres"):
             raise psycopg.OperationalError("connection refused")
 
     def end_sessions(self, application: str) -> Rows:
-        """End the sessions of an application; one row each."""
+        """End the sessions of an application, and return one row for each."""
         ended = [name for name in self.sessions if name == application]
         self.sessions = [name for name in self.sessions if name != application]
         return [(True,) for _ in ended]
 
     def drop_slot(self, name: str) -> Rows:
-        """Drop a slot."""
         if self.slots.pop(name, None) is None:
             raise psycopg.errors.UndefinedObject(f'replication slot "{name}" does not exist')
         return [("",)]
 
     def next_segment(self) -> Rows:
-        """Write another segment, or panic when there is no room."""
+        """Switch to a new WAL segment, or crash if the disk is full."""
         if (self.host.folder / ".ballast").exists():
             for pid in self.host.pids_of("postgres"):
                 self.host.end(pid)
@@ -69,7 +68,7 @@ class SimulatedServer:
         return [("", "")]
 
     def grow(self) -> Rows:
-        """Outgrow a limit."""
+        """Exceed the memory limit, which records an OOM kill and drops the connection."""
         self.host.real_memory.kills = 1
         raise psycopg.OperationalError("server closed the connection unexpectedly")
 
@@ -82,29 +81,28 @@ class SimulatedServer:
         return []
 
     def reload(self) -> Rows:
-        """Take over what was written."""
+        """Apply the settings that ALTER SYSTEM wrote."""
         self.settings = dict(self.written)
         return [(True,)]
 
     def resume(self) -> Rows:
-        """Let it replay, unless a session pauses it again."""
+        """Resume WAL replay, unless a fault's session keeps it paused."""
         self.is_paused = any(name.startswith("fault:pause") for name in self.sessions)
         return [("",)]
 
     def promote(self) -> Rows:
-        """Begin a timeline."""
+        """Start a new timeline."""
         self.histories.append("00000003.history")
         return [(True,)]
 
     def delete_rows(self) -> Rows:
-        """Lose all rows."""
         self.rows = 0
         return []
 
 
 Answer = Callable[[SimulatedServer, Sequence[Any]], Rows]
 
-# The first part that a statement contains decides.
+# A statement gets the answer of the first entry whose text it contains.
 ANSWERS: Final[tuple[tuple[str, Answer], ...]] = (
     ("RESET archive_command", lambda server, _: server.write_setting("archive_command", None)),
     ("SET archive_command", lambda server, _: server.write_setting("archive_command", "/bin/true")),
@@ -151,7 +149,7 @@ ANSWERS: Final[tuple[tuple[str, Answer], ...]] = (
 
 @dataclass
 class SimulatedCursor:
-    """What a statement returned."""
+    """The result of a statement."""
 
     rows: Rows
 
@@ -161,17 +159,15 @@ class SimulatedCursor:
         return bool(self.rows)
 
     async def fetchall(self) -> Rows:
-        """Return all rows."""
         return self.rows
 
     async def fetchone(self) -> tuple[Any, ...] | None:
-        """Return the first row."""
         return self.rows[0] if self.rows else None
 
 
 @dataclass
 class SimulatedConnection:
-    """A connection to a server; it is its own pgconn as well."""
+    """A connection to a simulated server. It also serves as its own ``pgconn``."""
 
     server: SimulatedServer
     application: str = ""
@@ -179,11 +175,11 @@ class SimulatedConnection:
 
     @property
     def pgconn(self) -> SimulatedConnection:
-        """What sends a statement without waiting for it."""
+        """The low-level connection, which can send a statement without waiting for the result."""
         return self
 
     async def execute(self, query: str | bytes, values: Sequence[Any] | None = None) -> SimulatedCursor:
-        """Carry out a statement. Raises psycopg.Error as a server would, AssertionError for one it does not know."""
+        """Run a statement. Raises psycopg.Error as a server would, and AssertionError for an unsupported statement."""
         self.server.check()
         text = query.decode() if isinstance(query, bytes) else query
         if "set_config('application_name'" in text:
@@ -195,15 +191,15 @@ class SimulatedConnection:
         raise AssertionError(f"the simulated server does not support this statement: {text}")
 
     def send_query(self, query: bytes) -> None:
-        """Start a statement that goes on until its session is ended: the one that pauses replay."""
+        """Simulate the statement that pauses WAL replay, which runs until its session is ended."""
         self.server.check()
         self.sent.append(query)
         self.server.sessions.append(self.application)
         self.server.is_paused = True
 
     def flush(self) -> int:
-        """Nothing is left to send."""
+        """Return 0, which means that nothing is left to send."""
         return 0
 
     async def close(self) -> None:
-        """Leave; what goes on, goes on."""
+        """Do nothing: a statement from ``send_query`` keeps running after the client disconnects."""
