@@ -30,7 +30,11 @@ def subject(suite: Suite, cluster: Cluster) -> Cluster:
 
 
 def planned_subject(suite: Suite, spec: ClusterSpec, request: RunRequest) -> Cluster:
-    """Return the subject before its lab starts, to ask for its capabilities. Raises UnavailableError."""
+    """Return the test subject without starting a lab, so that its capabilities can be checked.
+
+    Raises:
+        UnavailableError: The cluster cannot be run, or its DCS is too small.
+    """
     if request.lab is not None:
         return subject(suite, lookup.attach(request.lab, "load"))
     lifecycle.check_spec(spec)
@@ -52,7 +56,7 @@ def require_runnable(check: SuiteCheck, suite: Suite, spec: ClusterSpec, request
 
 
 def nothing_to_run(suite: Suite, reports: Sequence[MemberReport], request: RunRequest) -> UnavailableError:
-    """Return the refusal of a suite whose tests were all skipped. It gives each reason once."""
+    """Return the error for a suite whose tests were all skipped. It lists each reason once."""
     tests_by_reason: dict[str, list[str]] = {}
     for report in reports:
         if isinstance(report, SkippedReport):

@@ -1,4 +1,7 @@
-"""Gives the modules ``outlast.suites.catalog.NAME`` of earlier releases their constants. See ``moved.txt``."""
+"""Provides the constants that the modules ``outlast.suites.catalog.NAME`` had in earlier releases.
+
+See ``moved.txt``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""What a suite is, and how one is read from its plugin.
+"""Defines suites, and loads them from plugins.
 
-A plugin lists its suite files as ``suites="suites/*.yaml"``. The drills in a directory with the suite's name belong to
-it, whichever plugin has them, and such a directory is a suite even without a file. ``suite_file`` defines the keys.
+A plugin lists its suite files as ``suites="suites/*.yaml"``. The drills in a directory with the suite's name
+belong to the suite, whichever plugin provides them. Such a directory is a suite even without a suite file.
+``suite_file`` defines the file's keys.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ SUITES: Final[Registry[object]] = Registry("suites")
 
 @dataclass(frozen=True, slots=True)
 class Stage:
-    """What a check in code is given: a healthy cluster, the suite's seed, and a function that reports progress."""
+    """The argument of a ``SuiteCheck``: a healthy cluster, the suite's seed, and a function that reports progress."""
 
     cluster: Cluster
     seed: int
@@ -38,14 +39,16 @@ class Stage:
 
 @dataclass(frozen=True, slots=True)
 class SuiteCheck:
-    """A test in code, for what a drill's timeline cannot express.
+    """A test that is written in Python, for cases that a drill's timeline cannot express.
 
     Attributes:
-        run: Returns the findings, and repairs what it broke. A ClusterError that it raises is a failure.
-        needs: Capabilities without which it is skipped, as in a drill.
-        confined: It touches only its own tables, so it may run on an attached cluster.
-        settings: ``key=value`` texts. With any, it gets a cluster of its own and need not repair it.
-        require: Raises UnavailableError for a cluster on which it is skipped. It is called before the lab starts.
+        run: Runs the test, repairs what it broke, and returns the findings. A ClusterError counts as a failure.
+        needs: The capabilities without which the test is skipped, as in a drill.
+        confined: Whether the test touches only its own tables, and may therefore run on an attached cluster.
+        settings: Cluster settings as ``key=value`` strings. A test that has any gets its own cluster, and need
+            not repair it.
+        require: Raises UnavailableError if the test must be skipped on a cluster. It is called before the lab
+            starts.
     """
 
     name: str
@@ -62,10 +65,10 @@ class Suite:
     """Drills, checks and cases that belong together.
 
     Attributes:
-        system: A preset, or None for each drill's own.
-        settings: ``key=value`` texts for its clusters. The user's settings override them.
-        watched: Its clusters have monitoring.
-        own_systems: Each drill is about the system that it names, and is skipped when the user asks for another.
+        system: The preset to run on, or None to use the one that each drill names.
+        settings: Cluster settings as ``key=value`` strings. The user's settings override them.
+        watched: Whether the suite's clusters have monitoring.
+        own_systems: Whether each drill applies only to the system that it names, and is skipped on any other.
         targets_dcs: On a cluster with a separate DCS, such as Patroni's etcd, the tests run on that DCS.
     """
 

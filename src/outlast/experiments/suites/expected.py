@@ -1,4 +1,4 @@
-"""Judges a suite's test against what it is expected to find: a known weakness of the system, or a case's own."""
+"""Compares a test's result with what it is expected to find: a system's known weakness, or a case's ``expected``."""
 
 from __future__ import annotations
 
@@ -25,11 +25,12 @@ _MUST_BE_DECIDED: Final = frozenset({"fault_effects", "experiment"})
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """A drill with settings of its own, as a test of a suite.
+    """A suite test that runs a drill with its own settings.
 
     Attributes:
-        sets: ``key=value`` texts, of the cluster or the drill.
-        expected: None for a case that must pass, such as the control of another.
+        sets: Settings of the cluster or the drill, as ``key=value`` strings.
+        expected: What the case is expected to find. None means that it must pass, for example because it is the
+            control for another case.
     """
 
     name: str
@@ -41,7 +42,7 @@ class Case:
 
 
 def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
-    """Return the names of the checks that are not among those expected."""
+    """Return the names of the checks that were not expected to fail, or that found unexpected anomalies."""
     return [
         check.name
         for check in failed
@@ -52,17 +53,18 @@ def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
 
 
 def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
-    """Return what a drill is expected to find on a cluster; None: nothing."""
+    """Return the known weakness that a drill is expected to find on this cluster, or None."""
     known = system(spec.system).weaknesses
     return next((one.expected for one in known if one.drill == drill and one.when(spec)), None)
 
 
 def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
-    """Return a test's report as its suite shows it. It is unchanged if nothing is expected or the test was skipped.
+    """Return a test's report with its expectation applied. It is unchanged if there is none or the test was skipped.
 
-    If only expected checks failed, the verdict is ``pass``, and ``expectation`` holds the run's own result. But an
-    undecided check may hide a second failure, so the test gets its verdict, unless overload is the reason or that
-    check may fail anyway. Checks of the experiment itself must be decided even if they may fail.
+    If only the expected checks failed, the verdict is ``pass``, and ``expectation`` holds the run's own result.
+    However, an undecided check may hide a second failure, so the test takes that check's verdict. This does not
+    apply if the check is undecided because of overload, or is allowed to fail anyway. The checks in
+    ``_MUST_BE_DECIDED`` validate the experiment itself, and must be decided even if they are allowed to fail.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member
@@ -92,7 +94,7 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
 
 
 def _told(run: RunReport, expected: Expected) -> MemberReport:
-    """Judge a run by the outcome that some of its ops must have."""
+    """Check that at least one operation had the outcome that ``expected.told`` names."""
     counts: Mapping[str, JSON] = run.ops.to_document()
     count = counts.get(expected.told)
     if isinstance(count, int) and count > 0:
@@ -105,7 +107,7 @@ def _told(run: RunReport, expected: Expected) -> MemberReport:
 
 
 def _not_found(run: RunReport | CodeCheckReport, summary: str, value: JSON = None) -> Finding:
-    """Return the finding that a weakness did not show: a failure, unless the machine was too busy for it to show."""
+    """Return the finding that a weakness was not reproduced: ``fail``, or ``invalid`` on an overloaded machine."""
     busy = run.lateness["too_busy"] if run.lateness is not None else None
     if busy:
         return Finding("expected_finding", Verdict.INVALID, f"{busy}: {summary}", value, obstacle="overload")
@@ -115,7 +117,7 @@ def _not_found(run: RunReport | CodeCheckReport, summary: str, value: JSON = Non
 def _judged_by(
     run: RunReport | CodeCheckReport, expected: Expected, finding: Finding, outcome: str
 ) -> MemberReport:
-    """Return a report whose verdict is a finding's; its own stays visible."""
+    """Return the report with the verdict of ``finding``. The run's own result is kept in ``expectation``."""
     own = Expectation(outcome, _document(expected), (run.verdict, run.checks))
     return replace(run, verdict=finding.verdict, checks=(CheckResult.of(finding),), expectation=own)
 

@@ -1,4 +1,4 @@
-"""Which drills of a suite are fast-forwarded. The others run in real time, so that the suite loses no member."""
+"""Decides which drills of a suite are fast-forwarded. The others run in real time instead of being skipped."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def asks_for_fast_forward(overrides: Sequence[str]) -> bool:
 
 
 def refusal(drill: DrillSpec, spec: ClusterSpec, expected: Expected | None) -> str | None:
-    """Return why a member cannot be fast-forwarded, or None."""
+    """Return why a test cannot be fast-forwarded, or None if it can."""
     try:
         check_fast_forward(drill, spec)
     except UnsuitableError as error:

@@ -16,9 +16,10 @@ from outlast.systems.safety import Reservable
 
 
 class SuiteLabs:
-    """Keeps one lab up for as long as tests want the same cluster and leave it healthy.
+    """Keeps one lab running for as long as consecutive tests need the same cluster and leave it healthy.
 
-    trouble: errors from removing labs. They do not change the verdicts of the tests.
+    Attributes:
+        trouble: Errors from removing labs. They do not change the verdicts of the tests.
     """
 
     def __init__(self, name: str, request: RunRequest) -> None:
@@ -29,13 +30,13 @@ class SuiteLabs:
 
     @property
     def up(self) -> Cluster | None:
-        """The cluster that is up, None while there is none."""
+        """The running cluster, or None if there is none."""
         if self._request.lab is not None:
             return lookup.attach(self._request.lab, "load")
         return self._held[1] if self._held is not None else None
 
     async def cluster(self, spec: ClusterSpec) -> Cluster:
-        """Return a healthy cluster of spec. Raises UnavailableError, ClusterError, HostError."""
+        """Return a healthy cluster that matches ``spec``. Raises UnavailableError, ClusterError or HostError."""
         wanted = json.dumps(to_document(spec), sort_keys=True)
         if self._held is not None and self._held[0] == wanted and self._request.lab is None:
             return self._held[1]
@@ -45,22 +46,22 @@ class SuiteLabs:
         try:
             cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
         except UnavailableError as error:
-            if is_given:  # the lab exists and a load is allowed, so it is out of reach
+            if is_given:  # the lab exists and allows a workload, so the error means that it is unreachable
                 error.is_skippable = False
             raise
         self._held = (wanted, cluster, inner)
         if isinstance(cluster, Reservable) and (problems := cluster.unreachable_machines()):
-            # Were its drills skipped, a suite with an expired SSH key would pass without a single fault.
+            # This must not be a skip: a suite with an expired SSH key would then pass without injecting any fault.
             raise HostError("; ".join(problems))
         return cluster
 
     def retire(self) -> None:
-        """Give the lab that is up to no further member."""
+        """Make sure that no further test reuses the current lab."""
         if self._held is not None:
             self._held = ("", *self._held[1:])
 
     async def drop(self, *, replaced: bool = False) -> None:
-        """Give the lab up. With --keep it stays, unless it is only replaced by one of another cluster."""
+        """Release the current lab. With ``--keep`` it stays running, unless another lab is replacing it."""
         if self._held is not None:
             _spec, cluster, inner = self._held
             self._held = None

@@ -1,11 +1,12 @@
-"""Runs a suite: its checks, then its drills, then its cases, with one verdict.
+"""Runs a suite: first its checks, then its drills, then its cases. The result is one verdict.
 
-The suite goes on whatever a test does, and a test that did not pass has a store. A drill that finds a known weakness
-of the system passes, and reports what it found. A test that needs a missing capability, fault or privilege is skipped
-with that reason, before its lab starts. The verdict is the worst of the tests that ran, and ``invalid`` if none ran.
+The suite continues whatever happens in a test, and every test that ran and did not pass is stored. A drill that
+finds a known weakness of the system passes, and reports what it found. A test that needs a missing capability,
+fault or privilege is skipped with that reason, before its lab starts. The verdict is the worst of the tests
+that ran, or ``invalid`` if none ran.
 
-Tests that want the same cluster share one lab for as long as each passes and leaves it healthy. With ``--lab``, all
-run on that lab.
+Tests that need the same cluster share one lab for as long as each passes and leaves it healthy. With ``--lab``,
+all tests run on that lab.
 """
 
 from __future__ import annotations
@@ -87,14 +88,15 @@ async def run_suite(
 ) -> SuiteReport:
     """Run a suite and return its report.
 
-    If it is cancelled, it removes its labs and returns the results so far, with the verdict ``fail``.
+    If the task is cancelled, this removes the suite's labs and returns the results so far, with the verdict
+    ``fail``.
 
     Args:
-        shown: Is given each test's report as soon as the test has ended.
+        shown: Called with each test's report as soon as the test has ended.
 
     Raises:
         ConfigError: A setting is invalid.
-        MissingExtraError: No test can run without an extra.
+        MissingExtraError: Every test needs an optional dependency that is not installed.
     """
     began, started = now_ns(), timestamp()
     of_drill = _on_own_system if suite.own_systems else _member
@@ -156,7 +158,7 @@ async def run_suite(
 def _refuse_without_extras(
     check_specs: Sequence[ClusterSpec], members: Sequence[_Member], request: RunRequest
 ) -> None:
-    """Raise MissingExtraError when every member would be skipped for an optional part that is not installed."""
+    """Raise MissingExtraError if every test would be skipped because an optional dependency is not installed."""
     of_lab = lifecycle.missing_extra if request.lab is None else lambda _spec: None
     errors = [of_lab(spec) for spec in check_specs]
     errors += [of_lab(member.spec) or missing_checker_extra(member.planned.drill) for member in members]
@@ -166,7 +168,7 @@ def _refuse_without_extras(
 
 @dataclass(frozen=True, slots=True)
 class _Turn:
-    """A test of a suite. run: runs it and returns its report."""
+    """One test of a suite. Calling ``run`` runs the test and returns its report."""
 
     name: str
     title: str
@@ -178,7 +180,13 @@ _NOT_BEGUN: Final = partial(SkippedReport, reason="the suite ended before this t
 
 @dataclass(frozen=True, slots=True)
 class _Member:
-    """A drill of a suite, ready to run. sets: of cluster and drill. elsewhere: why it can't run here, or ""."""
+    """A drill or case of a suite, ready to run.
+
+    Attributes:
+        source: The preset or cluster file, for the replay command.
+        sets: The overrides for both the cluster and the drill.
+        elsewhere: Why the test must be skipped, or "" if it can run.
+    """
 
     name: str
     title: str
@@ -204,7 +212,7 @@ def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
 
 
 def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest) -> list[_Member]:
-    """Return the members with fast-forward only where it can take effect. Raises ConfigError if that is nowhere."""
+    """Turn fast-forward off for the tests that do not support it. Raises ConfigError if no test supports it."""
     if not asks_for_fast_forward(request.drill_overrides):
         return members
     reasons = [refusal(member.planned.drill, member.spec, member.expected) for member in members]
@@ -221,7 +229,7 @@ def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest
 
 
 def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
-    """Return a drill that is about one system. If the user names that system, the drill keeps its own preset."""
+    """Plan a drill that applies to only one system. If the user names that system, the drill keeps its own preset."""
     plain = _member(name, suite, RunRequest(seed=request.seed))
     own = plain.spec.system
     asked = _cluster(request, suite, None) if request.system or request.lab else plain.spec
@@ -231,7 +239,7 @@ def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
 
 
 def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
-    """Return the cluster with what the drill's route leads through, and why that can't be had here, or ""."""
+    """Add the proxy that the drill's route needs. Return the cluster, and why the proxy is unavailable or ""."""
     try:
         return with_route(spec, drill.route), ""
     except UnavailableError as error:
@@ -253,7 +261,7 @@ def _of_case(case: Case, suite: Suite, request: RunRequest) -> _Member:
 
 
 def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> ClusterSpec:
-    """Return the cluster for a drill, or for checks: what the person says outranks the drill and the suite."""
+    """Return the cluster for a drill or for checks. The user's options override those of the drill and the suite."""
     if request.lab is not None:
         running = lookup.attach(request.lab, "load").spec
         require_loaded(drill.cluster.settings if drill else {}, running)
@@ -290,7 +298,7 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
     sets = [word for text in member.sets for word in ("--set", text)]
     drill = member.planned.drill.name
     where = ("--lab", request.lab) if request.lab else ("--system", member.source)
-    # `outlast drill` would run it on the cluster itself, and not on its DCS.
+    # Replay a test of the DCS through the suite, because `outlast drill` would run it on the cluster itself.
     is_on_dcs = suite.targets_dcs and bool(member.spec.dcs)
     what = ("suite", suite.name, "--only", name) if is_on_dcs else ("drill", drill)
     replay = ["outlast", *what, *where, *sets, "--seed", str(request.seed)]
@@ -316,7 +324,7 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
             cluster = subject(suite, await labs.cluster(member.spec))
             before = cluster.spec
             result = await run_drill(cluster, prepare_drill(member.planned, cluster), own)
-        if cluster.spec != before:  # upgraded, say
+        if cluster.spec != before:  # for example after an upgrade
             labs.retire()
         report: RunReport | CodeCheckReport = result.report()
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
@@ -345,7 +353,7 @@ async def _check(
             await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
             if isinstance(cluster, ConfinesLoad):
                 await cluster.prepare_load()
-        begun, watch = now_ns(), OwnWatch()  # what a lab takes to come up is not the check's
+        begun, watch = now_ns(), OwnWatch()  # the lab's start-up time does not count for the check
         request.say(f"{check.name}: {check.title}")
         async with watch.running(), operator(cluster, request.say):
             findings = list(await check.run(Stage(subject(suite, cluster), request.seed, request.say)))
@@ -364,13 +372,13 @@ async def _check(
 
 
 def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedReport:
-    """Return the report of a member that cannot run here; where an extra is missing it names the command for it."""
+    """Return the report of a skipped test. If an extra is missing, the reason includes the command to install it."""
     reason = error.reason if isinstance(error, MissingExtraError) else error.message
     return SkippedReport(name, title, reason)
 
 
 def _excused(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
-    """Return the findings, with those that overload may have caused made invalid. begun: monotonic ns."""
+    """Turn the findings that overload may have caused into ``invalid``. ``begun`` is a monotonic time in ns."""
     return [excused(finding, lateness, (), begun) for finding in findings]
 
 

@@ -1,4 +1,4 @@
-"""What checks in code share on any system: a fault for the length of a block, roles, limits and timing."""
+"""System-independent helpers for suite checks: temporary faults, roles, limits and timing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ WHOLE_TIMEOUT_S: Final = 120.0
 def within_limit(
     name: str, value: float, limit: float, summary: str, *, at_least: bool = False, unit: str = ""
 ) -> Finding:
-    """Return the finding on a figure and its limit: the most that will do, or with at_least the least."""
+    """Return a finding that passes if ``value`` is at most ``limit``, or at least ``limit`` with ``at_least``."""
     holds = value >= limit if at_least else value <= limit
     told = f"{summary}: {value:g}{unit} ({'at least' if at_least else 'at most'} {limit:g}{unit})"
     return Finding(
@@ -34,7 +34,7 @@ def within_limit(
 
 @asynccontextmanager
 async def injected(stage: Stage, name: str, targets: Sequence[str], **params: JSON) -> AsyncIterator[None]:
-    """Have a fault in force for the length of a with block. Raises ClusterError when it does not take effect."""
+    """Inject a fault for the duration of a ``with`` block. Raises ClusterError if it does not take effect."""
     kind, injections = fault(name), Injections(stage.cluster, probes=False)
     stage.say(f"{name} on {', '.join(targets)}")
     try:
@@ -50,7 +50,7 @@ async def injected(stage: Stage, name: str, targets: Sequence[str], **params: JS
 
 
 async def primary(stage: Stage) -> str:
-    """Return who takes writes. Raises ClusterError while nobody does."""
+    """Return the name of the primary. Raises ClusterError if no node accepts writes."""
     leader = (await stage.cluster.view()).primary
     if leader is None:
         raise ClusterError("no node accepts writes")
@@ -58,7 +58,7 @@ async def primary(stage: Stage) -> str:
 
 
 async def standbys(stage: Stage) -> list[str]:
-    """Return the nodes that do not lead."""
+    """Return the names of all nodes except the primary."""
     leads = await primary(stage)
     return [node.name for node in stage.cluster.spec.nodes if node.name != leads]
 
@@ -69,7 +69,7 @@ async def whole(stage: Stage, timeout_s: float = WHOLE_TIMEOUT_S) -> float:
 
 
 async def timed(act: Callable[[], Awaitable[object]]) -> float:
-    """Return the seconds that act takes."""
+    """Await ``act()``, and return how many seconds it took."""
     began = now_ns()
     await act()
     return round(seconds_between(began, now_ns()), 3)
