@@ -1,6 +1,7 @@
-"""The REST API's routes, tokens and errors. Every answer is JSON, errors too: {"error", "hint"}.
+"""The REST API's routes, tokens and errors. Every response is JSON, and an error has the form {"error", "hint"}.
 
-A token is a JSON Web Token (RFC 7519), signed with a secret that the balancer's host alone has, for an hour.
+A token is a JSON Web Token (RFC 7519) that is valid for one hour. It is signed with a secret that only the
+balancer's host has.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ _BEARER: Final = HTTPBearer(auto_error=False, description="The token returned by
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """Who may use the API. secret: what tokens are signed with."""
+    """The credentials of the API's user, and the ``secret`` with which tokens are signed."""
 
     user: str
     password: str = field(repr=False)
@@ -63,7 +64,7 @@ _ERRORS: Final = (
     502,
     503,
     504,
-)  # no 500: that would be our own fault
+)  # 500 is not listed, because it would indicate a bug in Outlast
 _RESPONSES: Final[dict[int | str, dict[str, Any]]] = {
     code: {"model": Error, "description": HTTPStatus(code).phrase} for code in _ERRORS
 }
@@ -77,7 +78,7 @@ def make_app(balancer: Balancer, login: Login) -> FastAPI:
         version="1",
         description="A REST API for Pgpool-II. Each operation runs on the real instance and is verified on the "
         "servers.",
-        docs_url=None,  # their pages load scripts from elsewhere
+        docs_url=None,  # the documentation pages would load scripts from other sites
         redoc_url=None,
         responses=_RESPONSES,
     )
@@ -105,7 +106,7 @@ def make_app(balancer: Balancer, login: Login) -> FastAPI:
 def _signed_in(
     request: Request, given: Annotated[HTTPAuthorizationCredentials | None, Depends(_BEARER)]
 ) -> str:
-    """Return the user of a good token. Raises ApiError 401."""
+    """Return the user that a valid token names. Raises ApiError 401 if the token is missing or invalid."""
     if given is None:
         raise ApiError(
             401,
@@ -266,7 +267,10 @@ async def watchdog_start(_user: SignedIn, balancer: Asked) -> Done:
 
 
 async def watchdog_stop(_user: SignedIn, balancer: Asked) -> Done:
-    """Restart Pgpool-II without its watchdog, which ends all sessions; one of several then promotes nobody."""
+    """Restart Pgpool-II with the watchdog disabled. This terminates all sessions.
+
+    If the cluster has other balancers, this one no longer performs failovers.
+    """
     return Done(done="watchdog stop", changed=await balancer.switch_watchdog(False))
 
 
@@ -344,7 +348,7 @@ async def _on_api_error(_request: Request, error: Exception) -> JSONResponse:
 
 
 async def _on_bad_request(_request: Request, error: Exception) -> JSONResponse:
-    """Say what is wrong with a request, never what was in it: that may be a password."""
+    """Report what is wrong with a request without quoting its content, which may include a password."""
     assert isinstance(error, RequestValidationError)
     mistakes = error.errors()
     message = "; ".join(

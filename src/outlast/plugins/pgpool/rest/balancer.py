@@ -1,7 +1,8 @@
-"""What the REST API does: each act goes to Pgpool-II by PCP, and what came of it is read on the servers.
+"""Implements the REST API's operations. Each is sent to Pgpool-II through PCP, and then verified on the servers.
 
-Pgpool-II answers before it has acted, and believes what it has decided. So an act returns only when the servers show
-it, and a promotion only when exactly one of them takes writes.
+Pgpool-II responds before it has acted, and reports its own decisions instead of the servers' actual state. An
+operation therefore returns only when its result is observed, and a promotion only when exactly one server
+accepts writes.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ T = TypeVar("T")
 
 
 class ApiError(Exception):
-    """An act that was not done. status: of HTTP; hint: what to do instead, or None."""
+    """A failed request, with its HTTP ``status`` and an optional ``hint`` on what to do instead."""
 
     def __init__(self, status: int, message: str, hint: str | None = None) -> None:
         super().__init__(message)
@@ -42,7 +43,11 @@ class ApiError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ServerState:
-    """What a server says of itself. writable: it is no standby; None while it does not answer."""
+    """The state that a PostgreSQL server reports.
+
+    Attributes:
+        writable: Whether the server is out of recovery, or None if it does not respond.
+    """
 
     running: bool
     writable: bool | None
@@ -52,7 +57,7 @@ class ServerState:
 
 @dataclass(frozen=True, slots=True)
 class Backend:
-    """A backend as Pgpool-II has it, with its server's own word beside."""
+    """A backend as Pgpool-II sees it (``pool``), and as the server itself reports it (``server``)."""
 
     name: str
     pool: NodeInfo
@@ -60,91 +65,97 @@ class Backend:
 
 
 class Administration(Protocol):
-    """What is asked of Pgpool-II: plugins/pgpool/pcp.py has it. Its errors are ClusterError and HostError."""
+    """The PCP commands that the balancer uses, implemented in plugins/pgpool/pcp.py.
+
+    The methods raise ClusterError or HostError.
+    """
 
     async def nodes(self) -> tuple[NodeInfo, ...]:
-        """Return its view of all backends."""
+        """Return Pgpool-II's view of all backends."""
         ...
 
     async def attach(self, number: int) -> None:
-        """Have it use a backend again."""
+        """Route clients to a backend again."""
         ...
 
     async def detach(self, number: int) -> None:
-        """Have it use a backend no more."""
+        """Stop routing clients to a backend."""
         ...
 
     async def promote(self, number: int, *, switchover: bool) -> None:
-        """Have it take a backend for the primary."""
+        """Make a backend the primary."""
         ...
 
     async def recover(self, number: int) -> None:
-        """Have it copy the primary's data to a backend."""
+        """Rebuild a backend from the primary with online recovery."""
         ...
 
     async def process_info(self, pid: int | None = None) -> tuple[dict[str, str], ...]:
-        """Return what its processes do, or one of them."""
+        """Return the activity of all child processes, or of one."""
         ...
 
     async def pool_status(self) -> dict[str, str]:
-        """Return its settings in force."""
+        """Return the current settings."""
         ...
 
     async def health_check_stats(self, number: int) -> dict[str, str]:
-        """Return the figures of a backend's health check."""
+        """Return a backend's health check statistics."""
         ...
 
     async def watchdog_info(self) -> WatchdogInfo:
-        """Return what its watchdog knows."""
+        """Return the state of the watchdog."""
         ...
 
     async def reload(self) -> None:
-        """Have it read its settings anew."""
+        """Reload the configuration."""
         ...
 
     async def stop(self, mode: str = "fast") -> None:
-        """Stop it."""
+        """Stop Pgpool-II."""
         ...
 
 
 class Servers(Protocol):
-    """The servers behind the balancer, asked past it."""
+    """Queries the servers behind the balancer directly, without going through Pgpool-II."""
 
     def names(self) -> Mapping[int, str]:
         """Return the name of each backend, by number."""
         ...
 
     async def states(self) -> Mapping[int, ServerState]:
-        """Return what each server that answers says of itself now."""
+        """Return the current state of each server that responds, by backend number."""
         ...
 
 
 class Supervisor(Protocol):
-    """What Pgpool-II takes no PCP order for, done to its processes. Its errors are ClusterError and HostError."""
+    """Process-level operations on Pgpool-II for which PCP has no command.
+
+    The methods raise ClusterError or HostError.
+    """
 
     def has_peers(self) -> bool:
-        """Return whether its cluster has other balancers."""
+        """Return whether the cluster has other balancers."""
         ...
 
     async def pids(self) -> list[int]:
-        """Return its processes."""
+        """Return the PIDs of Pgpool-II's processes."""
         ...
 
     async def pcp_listener(self) -> int | None:
-        """Return the pid of its PCP listener, or None while there is none."""
+        """Return the PID of the PCP listener, or None if it is not running."""
         ...
 
     async def restart(self, *, watchdog: bool) -> None:
-        """End it, and start it with its watchdog on or off."""
+        """Restart Pgpool-II with its watchdog on or off."""
         ...
 
     async def rotate_log(self) -> str:
-        """Have it begin a new log; returns where the old one is."""
+        """Start a new log file, and return the path of the old one."""
         ...
 
 
 class Balancer:
-    """One Pgpool-II and its servers. Acts come one after another."""
+    """One Pgpool-II instance and its servers. Operations that change something run one at a time."""
 
     def __init__(self, name: str, pcp: Administration, servers: Servers, process: Supervisor) -> None:
         self.name = name
@@ -153,7 +164,7 @@ class Balancer:
         self._process = process
         self._acting = asyncio.Lock()
 
-    # looking
+    # Queries
 
     async def backends(self) -> tuple[Backend, ...]:
         """Return all backends. Raises ApiError 503 when Pgpool-II does not answer."""
@@ -183,28 +194,28 @@ class Balancer:
         return True
 
     async def settings(self) -> dict[str, str]:
-        """Return the settings in force."""
+        """Return Pgpool-II's current settings."""
         return await self._asked(self._pcp.pool_status())
 
     async def processes(self) -> tuple[dict[str, str], ...]:
-        """Return what the processes that serve clients are doing."""
+        """Return the activity of the child processes that serve clients."""
         return await self._asked(self._pcp.process_info())
 
     async def health_stats(self) -> dict[int, dict[str, str]]:
-        """Return the figures of the health checks, by node."""
+        """Return the health check statistics, by node number."""
         nodes = await self._asked(self._pcp.nodes())
         return {node.number: await self._asked(self._pcp.health_check_stats(node.number)) for node in nodes}
 
     async def watchdog(self) -> WatchdogInfo | None:
-        """Return what the watchdog says of itself, None when it is off."""
+        """Return the state of the watchdog, or None if it is disabled."""
         if (await self.settings()).get("use_watchdog", "off") in _OFF:
             return None
         return await self._asked(self._pcp.watchdog_info())
 
-    # acting
+    # Operations
 
     async def attach(self, number: int) -> bool:
-        """Have clients led to a node; returns whether that is new."""
+        """Route clients to a node. Return False if it was already attached."""
         async with self._acting:
             backend = await self.backend(number)
             if not backend.server.running:
@@ -229,9 +240,10 @@ class Balancer:
             return True
 
     async def detach(self, number: int) -> bool:
-        """Have no clients led to a node. Returns whether that is new.
+        """Stop routing clients to a node. Return False if it was already detached.
 
-        Of the primary, that is a failover, after which Pgpool-II has the old one follow and attaches it as a standby.
+        Detaching the primary causes a failover. Pgpool-II then makes the old primary follow the new one, and
+        attaches it again as a standby.
         """
         async with self._acting:
             backends = await self.backends()
@@ -254,7 +266,7 @@ class Balancer:
             return True
 
     async def promote(self, number: int) -> float:
-        """Make a node the primary and wait until it alone takes writes; returns the seconds that took."""
+        """Promote a node, wait until it is the only one that accepts writes, and return the seconds that took."""
         async with self._acting:
             backend = await self.backend(number)
             if backend.server.writable:
@@ -281,7 +293,7 @@ class Balancer:
             return took_s
 
     async def recover(self, number: int) -> None:
-        """Have a node rebuilt from the primary by Pgpool-II's online recovery, which takes only a detached one."""
+        """Rebuild a node from the primary with online recovery. Pgpool-II requires that it is detached first."""
         async with self._acting:
             backend = await self.backend(number)
             if (await self.settings()).get("recovery_1st_stage_command", "") in _OFF:
@@ -307,13 +319,13 @@ class Balancer:
             )
 
     async def reload(self) -> None:
-        """Have the configuration read again; returns once Pgpool-II answers after it."""
+        """Reload the configuration, and check that Pgpool-II still responds."""
         async with self._acting:
             await self._asked(self._pcp.reload())
             await self._asked(self._pcp.nodes())
 
     async def stop(self, mode: str) -> None:
-        """End Pgpool-II; returns once all its processes are gone."""
+        """Stop Pgpool-II, and wait until all its processes have exited."""
         async with self._acting:
             await self._asked(self._pcp.nodes())
             await self._asked(self._pcp.stop(mode))
@@ -324,13 +336,16 @@ class Balancer:
             await self._until(runs, STOP_TIMEOUT_S, "Pgpool-II to exit")
 
     async def rotate_log(self) -> str:
-        """Have Pgpool-II begin a new log; returns where the old one is, below its host's folder."""
+        """Start a new log file, and return the path of the old one, relative to the host's directory."""
         async with self._acting:
             await self._asked(self._pcp.nodes())
             return await self._asked(self._process.rotate_log())
 
     async def invalidate_cache(self) -> bool:
-        """Empty the query cache by a restart, the only way before Pgpool-II 4.6; returns whether there is a cache."""
+        """Clear the query cache, and return False if it is disabled.
+
+        This restarts Pgpool-II, because there is no other way before version 4.6.
+        """
         async with self._acting:
             settings = await self.settings()
             if settings.get("memory_cache_enabled", "off") in _OFF:
@@ -346,7 +361,7 @@ class Balancer:
             return True
 
     async def switch_watchdog(self, on: bool) -> bool:
-        """Restart Pgpool-II with its watchdog on or off, which it cannot change as it runs; returns whether it did."""
+        """Turn the watchdog on or off, which requires a restart. Return False if it was already in that state."""
         async with self._acting:
             if (await self.watchdog() is not None) == on:
                 return False
@@ -359,7 +374,7 @@ class Balancer:
             await self._asked(self._process.restart(watchdog=on))
             return True
 
-    # parts
+    # Helpers
 
     async def _detach_standby(self, backend: Backend) -> None:
         number = backend.pool.number
@@ -388,12 +403,13 @@ class Balancer:
         if current == before:
             await self._until(unmet, ATTACH_TIMEOUT_S, "Pgpool-II to serve clients again")
             return
-        # That replacement ended either this change or one that was queued before it, so another may not come.
+        # The listener has already been replaced, either for this change or for one that was queued before it.
+        # Another replacement may therefore never come, so the wait is short and may time out.
         with contextlib.suppress(ApiError):
             await self._until(unmet, QUEUED_CHANGE_S, "Pgpool-II to serve clients again")
 
     async def _asked(self, call: Awaitable[T]) -> T:
-        """Return what Pgpool-II answers. Raises ApiError: 503 when it does not answer at all, 502 when it refuses."""
+        """Await a call to Pgpool-II. Raises ApiError 503 if it does not respond, or 502 if it rejects the call."""
         try:
             return await call
         except (ClusterError, HostError) as error:
@@ -410,7 +426,10 @@ class Balancer:
         return "" if backend.pool.attached == wanted else f"the backend status is {backend.pool.status}"
 
     async def _one_leads(self, wanted: Callable[[int], bool]) -> str:
-        """Say what keeps exactly one server, the wanted, from taking writes and being known for it."""
+        """Return "" if exactly one server accepts writes, it is ``wanted``, and Pgpool-II reports it as the primary.
+
+        Otherwise, describe the current state.
+        """
         backends = await self.backends()
         writable = [backend.pool.number for backend in backends if backend.server.writable]
         believed = [backend.pool.number for backend in backends if backend.pool.role == "primary"]
@@ -419,10 +438,10 @@ class Balancer:
         return f"the writable nodes are {writable}, and Pgpool-II reports {believed} as the primary"
 
     async def _settle(self, numbers: set[int]) -> None:
-        """Wait, within bounds, until Pgpool-II has had the others follow and attached them again.
+        """Wait until the given nodes follow the new primary and are attached again.
 
-        Before that another order would meet nodes that are detached for a moment. One that does not come back is no
-        error of the move: the answer shows it.
+        Without this wait, the next request could find nodes that are only briefly detached. A timeout is not an
+        error, because the primary has moved anyway. A node that does not come back is reported as detached.
         """
 
         async def unmet() -> str:
@@ -438,7 +457,7 @@ class Balancer:
             try:
                 last = await unmet()
             except ApiError as error:
-                last = error.message  # it may be silent for a moment while it fails over
+                last = error.message  # Pgpool-II may briefly stop responding during a failover
             if not last:
                 return
             if now_ns() > deadline:

@@ -1,4 +1,4 @@
-"""The bodies of the REST API's requests and answers."""
+"""The request and response bodies of the REST API."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""The program that serves a balancer's REST API on the balancer's host. argv[1] is the host's folder.
+"""The program that serves a balancer's REST API on the balancer's host. argv[1] is the host's directory.
 
-Its file (mode 0600) holds the password and the secret that signs tokens; a new secret each time it is written, so old
-tokens end with it. Requests come from anybody who reaches the port, so it has no more rights than Pgpool-II has.
+Its configuration file (mode 0600) holds the password and the secret that signs tokens. The secret is
+regenerated each time the file is written, which invalidates older tokens. Anyone who can reach the port can
+send requests, so the program runs with no more privileges than Pgpool-II.
 """
 
 from __future__ import annotations
@@ -37,13 +38,13 @@ IDLE_S: Final = 5
 
 
 def unavailable() -> str | None:
-    """Return why the API cannot be served here, None when it can."""
+    """Return why the API cannot be served on this machine, or None if it can."""
     error = extras.missing("web")
     return None if error is None else error.reason
 
 
 async def write_config(host: Host, spec: ClusterSpec, password: str) -> None:
-    """Write the program's file."""
+    """Write the program's configuration file, with a new secret for signing tokens."""
     document = {
         "address": host.address,
         "program": program_of(spec, settings.SERVICE),
@@ -55,7 +56,7 @@ async def write_config(host: Host, spec: ClusterSpec, password: str) -> None:
 
 
 async def start(host: Host) -> None:
-    """Start the program on a balancer's host, unless it runs."""
+    """Start the program on a balancer's host, unless it is already running."""
     if any(process.name == PROCESS and process.state != "Z" for process in await host.processes()):
         return
     argv = ["outlast.plugins.pgpool.rest.program:main", str(host.folder)]
@@ -63,7 +64,7 @@ async def start(host: Host) -> None:
 
 
 class AgentServers:
-    """The servers, asked through the agent on each node."""
+    """Queries the servers through the agent on each node."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -75,7 +76,7 @@ class AgentServers:
         }
 
     async def states(self) -> Mapping[int, ServerState]:
-        """Return what each server says of itself now, all asked at once."""
+        """Return the state of each running server, by backend number. The servers are queried concurrently."""
         nodes = orders.read_config(self._folder)["nodes"]
         numbers = {node["address"]: int(number) for number, node in nodes.items()}
         answers = await asyncio.to_thread(
@@ -114,7 +115,7 @@ async def _serve(folder: Path) -> None:
 
 
 def main() -> int:
-    """Serve until told to end."""
+    """Serve the API until the process is stopped, and return the exit code."""
     try:
         asyncio.run(_serve(Path(sys.argv[1])))
     except (OutlastError, OSError, KeyError, ValueError) as error:
