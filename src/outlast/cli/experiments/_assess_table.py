@@ -20,7 +20,7 @@ from outlast.report.literal import literal_text
 from outlast.systems.wait import stop_polling
 
 _STYLES: Final = {"running": "cyan", "found": "red", "unknown": "yellow", "passed": "green", "queued": "dim"}
-"""In the order in which rows are kept on a short terminal."""
+"""The style of each state. If the terminal is too short for all rows, earlier states are kept first."""
 _REFRESH_S: Final = 1.0
 
 
@@ -36,7 +36,7 @@ class AssessProgress:
 
     @contextlib.asynccontextmanager
     async def table(self, assessor: Assessor, labs: Executor) -> AsyncIterator[None]:
-        """On a terminal, show the table in place of the messages for the length of a with block."""
+        """On a terminal, show the table instead of the messages for the duration of a ``with`` block."""
         if MANNER.quiet or MANNER.as_json or not ERR.is_interactive:
             yield
             return
@@ -56,7 +56,7 @@ class AssessProgress:
 
 
 def drawn(headline: str, rows: Sequence[TrialStatus], height: int) -> Group:
-    """Return the table, in fewer lines than the terminal has."""
+    """Render the table, and omit rows as needed to fit a terminal of ``height`` lines."""
     kept = sorted(rows, key=lambda row: list(_STYLES).index(row.state))[: max(1, height - 4)]
     table = Table(
         Column("State", no_wrap=True, min_width=14, max_width=24),

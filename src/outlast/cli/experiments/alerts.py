@@ -1,4 +1,4 @@
-"""``outlast drill alerts``: does each alert fire on its cause, how late, and never without."""
+"""``outlast drill alerts``: tests that each alert fires on its cause and at no other time, and measures its delay."""
 
 from __future__ import annotations
 
@@ -16,9 +16,12 @@ if TYPE_CHECKING:
 
 
 async def drill_alerts(spec: ClusterSpec, request: RunRequest, rules: RuleFile | None) -> AlertReport:
-    """Run the drill on a lab that is up and watched, or on a fresh one. rules: a person's own, None for ours alone.
+    """Run the alerts drill on a running lab that has monitoring, or on a new one.
 
-    Raises as run_alert_drill does.
+    This raises the same errors as ``run_alert_drill``.
+
+    Args:
+        rules: The user's rule file, or None to test only the built-in alerts.
     """
     async with request.cluster(spec, "alerts") as cluster:
         check_watched(cluster)
@@ -27,7 +30,7 @@ async def drill_alerts(spec: ClusterSpec, request: RunRequest, rules: RuleFile |
 
 
 def print_alerts(report: AlertReport) -> None:
-    """Print what came of each alert, for a person."""
+    """Print the result for each alert."""
     say(
         f"{report.verdict.upper()}  alerts on {report.system} (profile {report.profile}, {report.duration_s:.0f} s)"
     )
@@ -46,7 +49,7 @@ def print_alerts(report: AlertReport) -> None:
 
 
 def _print_own(report: AlertReport) -> None:
-    """Print what came of the rules of a person's file: first of all which can never fire, and why."""
+    """Print the result for each rule in the user's file, including why a rule can never fire."""
     shown = table("rule", "result", "why")
     for row in report.own:
         lacks = [f"{lack.series}: {lack.words}" for lack in row.lacks]

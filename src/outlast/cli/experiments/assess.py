@@ -59,7 +59,7 @@ _NOT_FOR_A_REVIEW: Final = (
 
 @dataclass(frozen=True, slots=True)
 class AssessOptions(RunOptions):
-    """RunOptions, and those of an assessment alone. rto and budget are in seconds."""
+    """The options of ``assess``. ``rto`` and ``budget`` are in seconds."""
 
     rto: float | None = None
     rpo: str | None = None
@@ -194,7 +194,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     async with where as executor_for:
         assessor = Assessor(request, progress)
         for warning in subject.warnings:
-            warn(warning)  # now, while stopping to correct the input still saves ten minutes
+            warn(warning)  # warn early, so that the user can fix the input before spending ten minutes
         warn_of_differences([subject.spec])
         for line in assumptions(subject.spec):
             progress(line)

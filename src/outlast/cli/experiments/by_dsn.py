@@ -1,4 +1,4 @@
-"""``--dsn`` of load, drill and soak: a cluster that is attached for one command."""
+"""The ``--dsn`` option of ``load``, ``drill`` and ``soak``, which attaches a cluster for one command."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ allow_option = click.option(
 
 
 def attaching(command: Command) -> Command:
-    """Give a command the cluster of --dsn as its lab. Asking for a load on it allows that load, and nothing else."""
+    """Decorate a command so that it uses the cluster from ``--dsn`` as its lab.
+
+    ``--dsn`` implies the ``load`` permission. Any other permission requires ``--allow``.
+    """
 
     @wraps(command)
     async def call(options: RunOptions, **arguments: object) -> int:

@@ -1,4 +1,4 @@
-"""``outlast campaign``: a drill or chaos many times over, several at once, for its rate of failure."""
+"""``outlast campaign``: repeats a drill or chaos many times in parallel, to measure its failure rate."""
 
 from __future__ import annotations
 
@@ -63,17 +63,16 @@ CHAOS: Final = "chaos"
 RUNS: Final = 10
 RUNS_MAX: Final = 100_000
 OPEN_RUNS: Final = 1000
-"""At most so many runs of each cell where something else ends the campaign."""
+"""The default limit on the runs of each cell when ``--until`` decides when the campaign ends."""
 CHAOS_S: Final = 60.0
 
 
 class UntilParam(ValueType[Until]):
-    """``fail``, ``ci=5%`` or ``time=2h``."""
+    """The type of ``--until``, which accepts values such as ``fail``, ``ci=5%`` or ``time=2h``."""
 
     name = "end"
 
     def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> Until:
-        """Return what ends the campaign beside the number of its runs."""
         kind, _equals, amount = str(value).partition("=")
         try:
             if value == "fail":
@@ -91,7 +90,7 @@ class UntilParam(ValueType[Until]):
 
 @dataclass(frozen=True, slots=True)
 class CampaignOptions(RunOptions):
-    """RunOptions, and those of a campaign alone. duration: of each load, seconds."""
+    """The options of ``campaign``. ``duration`` is the length of each run's workload in seconds."""
 
     runs: int | None = None
     draw: int | None = None
@@ -105,7 +104,7 @@ class CampaignOptions(RunOptions):
     metrics_port: int | None = None
 
     def end(self) -> Until:
-        """Return when the campaign ends."""
+        """Return the stop condition that ``--until`` and ``--runs`` specify."""
         until = self.until or Until(RUNS)
         return until if self.runs is None else replace(until, runs=self.runs)
 
@@ -231,7 +230,7 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
 
 
 def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, list[DrillSpec]]:
-    """Return what is to be run, and its drills (none for chaos). Raises ConfigError, UnavailableError."""
+    """Return the campaign's plan and its drills (none for chaos). Raises ConfigError or UnavailableError."""
     duration = None if options.duration is None else f"{options.duration:g}s"
     replay = [
         *("outlast", "campaign", *map(_from_anywhere, what)),
@@ -261,7 +260,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
         name, where = own.pop(DRILL, names[0]), replace(options, system=own.pop(SYSTEM, system))
         overrides = [*fixed, *(f"{key}={value}" for key, value in own.items())]
         try:
-            if is_chaos:  # what is drawn differs from run to run
+            if is_chaos:  # the random faults differ from run to run, so only the cluster is compared
                 chaos_specs.append(chaos.plan(name, duration_s, where, overrides)[1])
                 return to_document(chaos_specs[-1])
             planned, spec = drills.plan(name, where, overrides)
@@ -269,7 +268,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
             refused.append(cell)
             if len(refused) == len(cells):
                 raise
-            return None  # its first run is refused too, which leaves the cell out with the reason
+            return None  # the cell's first run is rejected too, and the cell is then skipped
         found.append((planned.drill, spec))
         return to_document(planned.drill), to_document(spec)
 
@@ -309,7 +308,7 @@ def _scenario(words: Sequence[str]) -> str:
 
 
 def _drills(what: Sequence[str], options: CampaignOptions) -> tuple[list[str], CampaignOptions]:
-    """Return the drills that are meant. A suite stands for its drills, and adds its cluster to the options."""
+    """Resolve the arguments to drills. A suite expands to its drills, and adds its cluster to the options."""
     if drills.ALERTS in what:
         raise ConfigError(
             f"{drills.ALERTS} cannot be run in a campaign", hint="specify other drills, a suite, or chaos"
@@ -328,12 +327,12 @@ def _drills(what: Sequence[str], options: CampaignOptions) -> tuple[list[str], C
 
 
 def _from_anywhere(source: str) -> str:
-    """Return a file's whole path, so that a campaign can go on from another folder, and a name as it is."""
+    """Make a file's path absolute, so that a campaign can resume from another directory. Leave a name unchanged."""
     return str(Path(source).absolute()) if Path(source).is_file() else source
 
 
 def _last(plan: CampaignPlan) -> CampaignStore:
-    """Return the last stored campaign that runs the same. Raises UnavailableError when there is none."""
+    """Return the latest stored campaign with the same plan. Raises UnavailableError if there is none."""
     for path in sorted(runs_folder().glob(f"*/{FILE}"), reverse=True):
         try:
             store = CampaignStore.load(path.parent)

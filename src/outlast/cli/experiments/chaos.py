@@ -1,4 +1,4 @@
-"""``outlast chaos``: faults drawn from a seed, under load, all healed, judged."""
+"""``outlast chaos``: injects seeded random faults under load, heals them and checks the result."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _HEALTH_S: Final = 5.0
 
 
 def _log(folder: Path) -> TextIO:
-    """Return a new log in a folder, which is made. Raises ConfigError when it cannot be."""
+    """Open a new log file in a directory, and create the directory if needed. Raises ConfigError on failure."""
     try:
         folder.mkdir(parents=True, exist_ok=True)
         return (folder / f"chaos_test_{timestamp()}.log").open("w", buffering=1)
@@ -62,7 +62,7 @@ def _log(folder: Path) -> TextIO:
 
 @dataclass(frozen=True, slots=True)
 class ChaosOptions(RunOptions):
-    """RunOptions, and those of chaos alone. duration_s: of the load, seconds."""
+    """The options of ``chaos``. ``duration_s`` is the length of the workload."""
 
     duration_s: float = 300.0
     log_folder: Path = Path()
@@ -146,14 +146,17 @@ async def chaos(scenario: str, options: ChaosOptions) -> int:
 
 
 def _replay(scenario: str, options: ChaosOptions) -> list[str]:
-    """Return the words that repeat a run of chaos."""
+    """Return the command line that repeats this run."""
     return ["outlast", "chaos", scenario, "--duration", f"{options.duration_s:g}s", *options.words()]
 
 
 def plan(
     scenario: str, duration_s: float, options: RunOptions, overrides: Sequence[str]
 ) -> tuple[PlannedDrill, ClusterSpec]:
-    """Return a scenario's drill, drawn from the seed, and its cluster. Raises ConfigError, UnavailableError."""
+    """Generate a scenario's drill from the seed, and return it with its cluster.
+
+    Raises ConfigError or UnavailableError.
+    """
     if options.lab is not None:
         spec = lookup.attach(options.lab, "load").spec
     else:
@@ -165,12 +168,12 @@ def plan(
 
 
 async def _run(scenario: str, options: ChaosOptions, request: RunRequest) -> RunResult:
-    """Draw the drill, tell its plan, and run it; what cannot be drawn is refused before a lab is made."""
+    """Generate the drill, report its plan and run it. An impossible plan is rejected before a lab starts."""
     planned, spec = plan(scenario, options.duration_s, options, request.overrides)
     for step in planned.plan:
         request.say(f"plan: {step.at_s:g} s {step.fault} on {step.on}, heal: {step.heal}")
     async with request.cluster(spec, f"chaos-{scenario}") as cluster:
-        # Stated, because not every workload checks downtime by default.
+        # Set the limit explicitly, because not every workload checks downtime by default.
         limit = {"outage_s": outage_model(cluster, options.route or own_route(cluster)).outage_s}
         planned = replace(planned, drill=replace(planned.drill, checks={**limit, **planned.drill.checks}))
         return await run_drill(cluster, prepare_drill(planned, cluster), request)

@@ -1,4 +1,4 @@
-"""Commands that run experiments: drill."""
+"""``outlast drill``: runs drills and prints their verdicts."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ class _DrillCommand(click.Command):
     """Takes the arguments after ``--`` as a program, unless they are the names of drills."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Set the program aside."""
+        """Move the program and its arguments to ``ctx.meta``, and parse the rest."""
         if "--" in args:
             own, program = args[: args.index("--")], args[args.index("--") + 1 :]
             names = self.make_parser(ctx).parse_args(list(own))[0].get("names")
@@ -102,7 +102,7 @@ def _given_program() -> list[str]:
 def _with_program(
     name: str, program: Sequence[str], setup: Sequence[str], overrides: Sequence[str]
 ) -> list[str]:
-    """Return the overrides, after those that make a drill run the program. Raises ConfigError if they conflict."""
+    """Add the overrides that make a drill run the user's program. Raises ConfigError if ``--set`` conflicts."""
     if not program:
         if setup:
             raise ConfigError("requires a program", key="--setup", hint="add -- PROGRAM [ARGS…] at the end")
@@ -139,7 +139,12 @@ def _with_program(
 
 @dataclass(frozen=True, slots=True)
 class DrillOptions(RunOptions):
-    """RunOptions, the load's duration as it was written, and for the drill of alerts a person's own rule file."""
+    """The options of ``drill``.
+
+    Attributes:
+        duration: The length of the workload, as the user wrote it.
+        rules_file: The user's Prometheus rule file, for the alerts drill.
+    """
 
     duration: str | None = None
     rules_file: str | None = None
@@ -150,7 +155,7 @@ class DrillOptions(RunOptions):
 
     @property
     def is_for_people(self) -> bool:
-        """Whether stdout is for a person to read."""
+        """Whether stdout gets human-readable output instead of JSON or TAP."""
         return not (self.as_json or self.tap)
 
 
@@ -289,7 +294,7 @@ def _conclude(reports: Sequence[RunReport | CodeCheckReport], options: DrillOpti
 
 
 def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[PlannedDrill, ClusterSpec]:
-    """Return a drill with its plan, and the cluster it is to run on. Raises ConfigError, UnavailableError."""
+    """Return the planned drill and the cluster to run it on. Raises ConfigError or UnavailableError."""
     _, for_drill = split_overrides(overrides)
     drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill_to_run(name, for_drill)
     request = RunRequest(options.seed, system=options.system, lab=options.lab, overrides=overrides)
@@ -302,7 +307,7 @@ def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[Plan
 
 
 def _located(error: ConfigError, drill: DrillSpec, document: Document) -> ConfigError:
-    """Return an error about a drill's key with the file and line where that key was written."""
+    """If an error concerns a key of the drill, add the file and the line where that key is defined."""
     key = error.key or ""
     if error.file == NEEDS_PLACE:
         key = f"cluster.{key}"
@@ -379,7 +384,7 @@ async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
             f"cannot be used with the {ALERTS} drill, which tests failure detection", key="--fast-forward"
         )
     if options.lab is not None:
-        lookup.open_lab(options.lab)  # refuses a cluster that is not ours
+        lookup.open_lab(options.lab)  # rejects an attached cluster
     rules = None if options.rules_file is None else read_rule_file(options.rules_file)
     spec = _alerts_cluster(options, overrides)
     with Reporter("drill alerts") as progress:

@@ -1,4 +1,4 @@
-"""``--executor`` and ``--jobs``: where the runs of ``campaign``, ``search``, ``shrink`` and ``tune`` are made."""
+"""The options ``--executor`` and ``--jobs``, which choose where and how many runs are executed in parallel."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ jobs_option = click.option(
 
 @contextlib.asynccontextmanager
 async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Path], Executor]]:
-    """Yield what makes an executor for a folder of stores. Raises ConfigError, UnavailableError."""
+    """Yield a function that creates an executor, given the directory in which to store the runs.
+
+    Raises ConfigError or UnavailableError.
+    """
     if where == LOCAL:
         yield partial(LocalExecutor, jobs)
         return
@@ -50,7 +53,7 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     require("dask")
     from outlast.experiments.campaigns.dask_executor import DaskExecutor, connected
 
-    for logger in ("distributed", "distributed.client"):  # a lost connection is reported once, by us
+    for logger in ("distributed", "distributed.client"):  # Outlast reports a lost connection itself
         logging.getLogger(logger).setLevel(logging.CRITICAL)
     async with connected(f"{_DASK_SCHEMES[scheme]}://{address}") as (client, places):
         yield partial(DaskExecutor, client, jobs or places)

@@ -1,4 +1,4 @@
-"""``outlast inject`` and ``outlast heal``: a fault in a lab that is up, for as long as the user wants it."""
+"""``outlast inject`` and ``outlast heal``: inject a fault into a running lab, and remove it again."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ HOLD_S: Final = 30.0
 
 @dataclass(frozen=True, slots=True)
 class InjectOptions(RunOptions):
-    """RunOptions, and those of ``inject`` alone. Here --set gives parameters of the fault."""
+    """The options of ``inject``. For this command, ``--set`` sets parameters of the fault."""
 
     targets: tuple[str, ...] = ()
     hold_s: float | None = None
@@ -173,7 +173,10 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
 
 
 async def _recover(cluster: Cluster) -> tuple[list[Injection], list[str]]:
-    """Have new agents undo what killed ones left on an attached cluster; returns what ``journal.heal_all`` does."""
+    """Start new agents on an attached cluster, which undo the faults that killed agents left behind.
+
+    The result has the same form as that of ``journal.heal_all``.
+    """
     assert isinstance(cluster, Reservable)
     noted = [entry.injection for entry in journal.entries(cluster.lab)]
     async with cluster.reserve(faults=True):

@@ -1,4 +1,4 @@
-"""``outlast load``: a recorded workload on a lab that is up, or on a cluster of the person's own."""
+"""``outlast load``: runs a recorded workload on a running lab or on the user's own cluster."""
 
 from __future__ import annotations
 
@@ -42,9 +42,10 @@ from outlast.workloads import WORKLOADS
 
 @dataclass(frozen=True, slots=True)
 class LoadOptions(RunOptions):
-    """RunOptions, and those of a load alone. duration: seconds. rate: as it was written.
+    """The options of ``load``.
 
-    bootstrap, protocol, topic, client_config: of a cluster that is not in a lab.
+    ``duration`` is in seconds, and ``rate`` is as the user wrote it. ``bootstrap``, ``protocol``, ``topic`` and
+    ``client_config`` describe a cluster that is not in a lab.
     """
 
     duration: float = 30.0
@@ -56,7 +57,7 @@ class LoadOptions(RunOptions):
     client_config: str | None = None
 
     def replay(self, workload: str, argv: Sequence[str]) -> list[str]:
-        """Return the words that repeat the load."""
+        """Return the command line that repeats this run."""
         return [
             *(
                 "outlast",

@@ -33,13 +33,13 @@ from outlast.systems.registry import system_names
 
 PROFILES: Final = ("default", "fast")
 FORMER_SYSTEMS: Final = "patroni,pg_auto_failover,streaming,pgpool"
-"""The default of the holdfast command."""
+"""The default systems when Outlast runs under its former name, ``holdfast``."""
 RUNS_MAX: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
 class MatrixOptions(RunOptions):
-    """RunOptions, and those of a matrix alone; names are as they were written, with commas."""
+    """The options of ``matrix``. ``systems``, ``drills`` and ``profiles`` are comma-separated lists."""
 
     systems: str | None = None
     drills: str = ""
@@ -96,7 +96,7 @@ async def matrix(options: MatrixOptions) -> int:
     Each run gets a new lab. The table shows the measured downtime next to the downtime that the cluster manager's
     timeouts predict, and gives the reason for each skipped combination. Use ``outlast report`` to see it again later.
     """
-    for_cluster, _for_drill = split_overrides(options.sets)  # a key that is none is refused first
+    for_cluster, _for_drill = split_overrides(options.sets)  # rejects an invalid key first
     if options.systems is None:
         as_it_is(options.lab, *for_cluster)
     if options.html_file is not None:
@@ -134,7 +134,7 @@ async def matrix(options: MatrixOptions) -> int:
 
 
 def _default_systems() -> str:
-    """Return the systems that the default drills, which load PostgreSQL, can run on."""
+    """Return the systems that support the default drills, which need PostgreSQL servers."""
     if is_former_command():
         return FORMER_SYSTEMS
     return ",".join(name for name in system_names() if traits_of(name).has_servers and name in preset_names())

@@ -49,7 +49,7 @@ class OutputDirectory(OutputFile):
     name = "directory"
 
     def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> str:
-        """Return its path, if a file can be made in it."""
+        """Return the directory's path, after checking that a file can be created in it."""
         return str(Path(super().convert(Path(str(value), "drill.yaml"), param, context)).parent)
 
 
@@ -143,7 +143,7 @@ def _is_stated(name: str) -> bool:
 
 
 def _refuse(reason: str, *names: str) -> None:
-    """Raise ConfigError for the first of these options that the user stated."""
+    """Raise ConfigError for the first of these options that the user set."""
     for name in filter(_is_stated, names):
         raise ConfigError(reason, key=f"--{name.replace('_', '-')}")
 

@@ -10,7 +10,7 @@ from outlast.cli.options import RunOptions
 
 @dataclass(frozen=True, slots=True)
 class SearchOptions(RunOptions):
-    """RunOptions, and those of a search alone."""
+    """The options of ``search``."""
 
     runs: int = 30
     strategy: str = "guided"

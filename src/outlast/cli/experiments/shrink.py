@@ -1,4 +1,4 @@
-"""``outlast shrink``: the smallest schedule of faults with which a failed run fails again, as a drill file."""
+"""``outlast shrink``: finds the smallest fault schedule that reproduces a failed run, and writes it as a drill."""
 
 from __future__ import annotations
 
@@ -35,9 +35,11 @@ NAME_CHARS: Final = 50
 
 @dataclass(frozen=True, slots=True)
 class ShrinkOptions:
-    """What a person said of a shrinking. fails, of: of so many runs of a schedule that many must fail.
+    """The options of ``shrink``.
 
-    runs: of the smallest schedule, for its rate.
+    Attributes:
+        fails: A schedule counts as failing if it fails in at least ``fails`` out of ``of`` runs.
+        runs: How often the smallest schedule is run to measure its failure rate.
     """
 
     seed: int
@@ -53,9 +55,14 @@ class ShrinkOptions:
 
 @dataclass(frozen=True, slots=True)
 class Shrunk:
-    """What ``--json`` prints. source: the run's folder. steps: schedules that were run. fails, of: of the smallest.
+    """The result that ``--json`` prints.
 
-    drill_file: None when the whole schedule did not fail often enough again. store: of a run of the smallest.
+    Attributes:
+        source: The directory of the original run.
+        drill_file: The smallest drill, or None if even the original schedule did not fail often enough.
+        steps: The number of schedules that were tried.
+        fails: How many of the ``of`` runs of the smallest schedule failed.
+        store: The directory of one run of the smallest schedule.
     """
 
     source: str
@@ -121,7 +128,7 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
     history, document = load_run(source)
     findings = _blamed(document, source)
     blamed = frozenset(str(finding["name"]) for finding in findings)
-    # Every candidate has another timeline, and runs for the duration that goes with it.
+    # Each candidate has a different timeline, so it runs for the duration that matches that timeline.
     drill = replace(stored_drill(document.drill, str(source)), until="duration")
     whole = Reproducer(drill, stored_cluster(document.cluster, str(source)))
     async with executors(options.executor, options.jobs) as executor_for:
@@ -139,7 +146,7 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
                     tally = next(reversed(shrinker.tallies.values()))
                 else:
                     case, tally = await _finish(shrinker, case, options)
-            # The others were steps on the way.
+            # Keep only this run. The others were intermediate steps.
             store = shutil.move(tally.store, runs_folder()) if tally.store else None
         finally:
             shutil.rmtree(folder, ignore_errors=True)
@@ -164,7 +171,10 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
 
 
 def _blamed(document: RunDocument, source: Path) -> list[Mapping[str, JSON]]:
-    """Return the findings that a smaller case must fail, too: those on data where there are any. Raises ConfigError."""
+    """Return the failed findings that a smaller case must reproduce. Raises ConfigError if there are none.
+
+    Findings that depend on timing are returned only if there are no others.
+    """
     failed = [finding for finding in document.findings if finding["verdict"] == "fail"]
     if not failed:
         raise ConfigError(
@@ -187,9 +197,11 @@ def _blamed(document: RunDocument, source: Path) -> list[Mapping[str, JSON]]:
 
 
 async def _finish(shrinker: Shrinker, case: Reproducer, options: ShrinkOptions) -> tuple[Reproducer, Tally]:
-    """Reduce load and cluster, unless that makes the failure too rare, and measure its rate with runs of their own.
+    """Reduce the workload and the cluster, and measure the failure rate with new runs.
 
-    Limits on times and throughput hold for one load on one cluster: a smaller one would miss them for another reason.
+    The reduction is undone if it makes the failure too rare. It is skipped for a failure that depends on
+    timing: limits on time and throughput apply to one workload on one cluster, and a smaller one could miss
+    them for a different reason.
     """
     as_it_is = options.faults_only or any(map(is_by_time, shrinker.blamed))
     smaller = case if as_it_is else await shrinker.reduce(case)
@@ -204,7 +216,7 @@ async def _finish(shrinker: Shrinker, case: Reproducer, options: ShrinkOptions) 
 
 
 def _write(case: Reproducer, tally: Tally, origin: str, out: str | None) -> str:
-    """Write the drill file of the smallest case, with where it comes from, and return its path."""
+    """Write the smallest case as a drill file whose description names its origin, and return the file's path."""
     name = case.drill.name
     title = f"The smallest failing case of {name} (failed in {tally.failed} of {tally.runs} runs)"
     drill = replace(case.drill, name=f"{name[:NAME_CHARS]}-shrunk", title=title, description=origin)

@@ -66,7 +66,7 @@ async def search_simulation(options: SearchOptions, runs: int | None) -> int:
         raise stopped
     document = _document(found, _write_drills(found, spec, options.out), options)
     document["interrupted"] = isinstance(stopped, asyncio.CancelledError)
-    if isinstance(stopped, OutlastError):  # hours of results are worth more than the usual error document
+    if isinstance(stopped, OutlastError):  # keep what may be hours of results, and add the error to them
         document["errors"].append({"seed": None, "message": stopped.message, "replay": None})
     if options.as_json:
         print_json(document)
@@ -111,7 +111,7 @@ def replay(options: SearchOptions, what: str) -> int:
 
 
 def work_on_batch(file: str) -> int:
-    """Do the batch that a search has written to a file, and print the result."""
+    """Run the batch of scenarios that a search has written to a file, and print the result."""
     try:
         batch = BATCH_JSON.validate_json(read_text(Path(file)))
     except ValueError as error:
@@ -130,7 +130,7 @@ def _cluster(options: SearchOptions) -> ClusterSpec:
 
 
 def _check_out(out: str | None) -> None:
-    """Refuse a directory with the drills of another search, which would be mixed up with these."""
+    """Reject a directory that holds drills from another search, because the two sets would get mixed up."""
     if out is not None and [*Path(out).glob("suspect-*.yaml"), *Path(out).glob("error-*.yaml")]:
         raise ConfigError(
             f"{out} already contains drill files from another search",
@@ -140,7 +140,7 @@ def _check_out(out: str | None) -> None:
 
 
 def _write_drills(found: SimulatedSearchResult, spec: ClusterSpec, out: str | None) -> dict[str, str]:
-    """Write the drills of the suspects and of the errors that have one, and return their files by name."""
+    """Write the drills for the suspects and for the errors that have one. Return the paths by drill name."""
     texts = {suspect.drill.name: written_drill(suspect.drill, spec) for suspect in found.suspects}
     texts |= {f"error-{number}": error.drill for number, error in enumerate(found.errors, 1) if error.drill}
     if not texts:

@@ -1,4 +1,4 @@
-"""The command that runs for long: soak."""
+"""``outlast soak``: runs a long workload with regular failovers."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ from outlast.report.run_report import RunReport
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Switchable
 
 PLAIN_EVERY: Final = 10
-"""Where nothing can be overwritten, one progress line of so many is printed."""
+"""If stderr is not a terminal, only one in this many progress lines is printed."""
 
 
 @dataclass(frozen=True, slots=True)
 class SoakOptions(RunOptions):
-    """RunOptions, and those of a soak alone. Times in seconds. config: the system, as a file."""
+    """The options of ``soak``. Times are in seconds, and ``config`` is a synonym of ``system``."""
 
     duration: float = 1800.0
     failover_interval: float = 300.0
@@ -65,7 +65,7 @@ class SoakOptions(RunOptions):
         return next((source for source in (self.system, self.config) if source is not None), "six-node")
 
     def replay(self) -> list[str]:
-        """Return the words that repeat the soak."""
+        """Return the command line that repeats this soak."""
         return [
             *("outlast", "soak", "--duration", f"{self.duration:g}"),
             *("--failover-interval", f"{self.failover_interval:g}"),
@@ -157,9 +157,11 @@ async def soak(options: SoakOptions) -> int:
 
 
 async def _cluster(options: SoakOptions, times: SoakTimes) -> ClusterSpec:
-    """Return the cluster to soak, refused before a lab is made for nothing.
+    """Return the cluster to soak, after validating it without starting a lab.
 
-    Raises ConfigError, and UnavailableError for a system that can't be soaked.
+    Raises:
+        ConfigError: An option or a setting is invalid.
+        UnavailableError: The system does not support a soak.
     """
     for_cluster, for_drill = split_overrides(options.overrides())
     as_it_is(options.lab, options.system is not None, options.config is not None, for_cluster)
@@ -178,7 +180,7 @@ async def _cluster(options: SoakOptions, times: SoakTimes) -> ClusterSpec:
 
 
 def _check_able(cluster: Cluster, times: SoakTimes) -> None:
-    """Raise UnavailableError for a system that can't be soaked."""
+    """Raise UnavailableError if the system lacks a capability that the soak needs."""
     for need, what in (
         (HasServers, "has no PostgreSQL servers"),
         (HasPrimary, "has no primary"),
@@ -207,7 +209,7 @@ def _document(report: RunReport) -> dict[str, JSON]:
 
 
 def _never_began(diary: Diary, reason: str, as_json: bool) -> int:
-    """Leave the files, and a verdict, of a soak that has no history."""
+    """Record the verdict ``fail`` for a soak that ended without a history, and return the exit code."""
     diary.line(reason, "WARNING")
     diary.line("Verdict: FAIL", "WARNING")
     diary.summary(["PostgreSQL HA Cluster - Soak Test Summary", f"Verdict: FAIL ({reason})"])
@@ -218,7 +220,11 @@ def _never_began(diary: Diary, reason: str, as_json: bool) -> int:
 
 
 class _Progress:
-    """The line that changes, on a terminal in place below all others; elsewhere one of PLAIN_EVERY."""
+    """The progress line.
+
+    On a terminal, it is updated in place below the other output. Otherwise, one in ``PLAIN_EVERY`` updates is
+    printed.
+    """
 
     def __init__(self) -> None:
         self._status = ERR.status("") if ERR.is_terminal else None
@@ -234,7 +240,6 @@ class _Progress:
             self._status.stop()
 
     def __call__(self, message: str) -> None:
-        """Show the line."""
         if self._status is not None:
             self._status.update(literal_text(message))
         elif self._count % PLAIN_EVERY == 0:
@@ -243,7 +248,7 @@ class _Progress:
 
     @property
     def above(self) -> Callable[[str], None]:
-        """What prints a line that stays."""
+        """A function that prints a permanent line above the progress line."""
         return lambda message: ERR.print(literal_text(message))
 
 

@@ -46,7 +46,7 @@ from outlast.report.terminal import print_brief, print_run, print_suite_verdict
 
 @dataclass(frozen=True, slots=True)
 class SuiteOptions(RunOptions):
-    """RunOptions, and those of a suite alone. duration: of the load of each drill, as it was written."""
+    """The options of ``suite``. ``duration`` is the length of each drill's workload, as the user wrote it."""
 
     duration: str | None = None
     html_file: str | None = None
@@ -54,7 +54,11 @@ class SuiteOptions(RunOptions):
 
 
 class _TestPrinter:
-    """Prints each test as it ends. Skipped tests wait until one has run, because a suite without any is refused."""
+    """Prints each test as it ends.
+
+    Skipped tests are held back until one test has run, because a suite that runs nothing is reported as an
+    error instead.
+    """
 
     def __init__(self) -> None:
         self._waiting: list[MemberReport] = []
@@ -144,7 +148,7 @@ async def suite(name: str, options: SuiteOptions) -> int:
 
 
 def _write_html(report: SuiteReport, file: str | None, *, is_scorecard: bool) -> str:
-    """Write a suite's page and return what to tell the user. Without a file it goes into the last run's folder."""
+    """Write a suite's HTML page, by default to the last run's directory, and return a message for the user."""
     stores = [Path(member.store) for member in report.members if isinstance(member, RunReport)]
     if not stores:
         return f"did not write {file}, because no drill ran"

@@ -1,4 +1,4 @@
-"""``outlast tune``: which timing to take, from what each forgives and costs on this machine."""
+"""``outlast tune``: recommends timeouts by measuring the disturbances they tolerate and the downtime they cause."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ BAR_CHARS: Final = 24
 
 @dataclass(frozen=True, slots=True)
 class TuneOptions:
-    """The options of ``tune``. Times in seconds. tolerate: as it was written."""
+    """The options of ``tune``. Times are in seconds, and ``tolerate`` is as the user wrote it."""
 
     seed: int
     rto: float
@@ -93,7 +93,7 @@ async def tune(system: str, options: TuneOptions) -> int:
     require_acceptance(*clusters.values())
     for spec in clusters.values():
         for name, amount in wanted.items():
-            disturbed(name, amount, spec)  # refused before anything runs
+            disturbed(name, amount, spec)  # rejects an unsupported disturbance before anything runs
     async with executors(options.executor, options.jobs) as executor_for:
         folder = new_run_folder("tune")
         try:
@@ -131,7 +131,7 @@ async def tune(system: str, options: TuneOptions) -> int:
 
 
 def objectives(text: str) -> dict[str, float]:
-    """Return the amounts of --tolerate by disturbance, each in its unit. Raises ConfigError."""
+    """Parse ``--tolerate`` into an amount for each disturbance, in that disturbance's unit. Raises ConfigError."""
     wanted = {}
     for name, _, amount in (entry.strip().partition("=") for entry in text.split(",") if entry):
         if name not in DISTURBANCES:
@@ -155,7 +155,10 @@ def objectives(text: str) -> dict[str, float]:
 
 
 def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
-    """Return the timings to measure, each with its cluster. A preset checks often; a file keeps its own settings."""
+    """Return the timings to measure, each with its cluster.
+
+    A preset uses the fast profile, and a cluster file keeps its own settings.
+    """
     fixed, cells = grid(options.sets)
     base = ["profile=fast", "dataset=null"] if system in preset_names() else []
 
@@ -173,7 +176,7 @@ def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
 
 
 def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
-    """Return a timing's settings, and all time-outs that were in force beside them, by the manager's own names."""
+    """Return a timing's settings and all other timeouts in effect, under the cluster manager's own names."""
     values: dict[str, Any] = dict(knob_of(spec).in_force(spec))
     for key in (text.partition("=")[0] for text in timing):
         value: Any = to_document(spec)
@@ -184,7 +187,11 @@ def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
 
 
 def _file(timing: Timing, spec: ClusterSpec) -> str:
-    """Return all time-outs that were in force, by the manager's names; a cluster file where more than those varied."""
+    """Return the content of the ``--out`` file.
+
+    This is the cluster manager's timeouts under its own names, or a complete cluster file if the timing also
+    varied other settings.
+    """
     if any(not text.startswith(f"{spec.system}.") for text in timing):
         return written(spec)
     return yaml_text({**knob_of(spec).in_force(spec), **getattr(spec, spec.system)})

@@ -11,7 +11,7 @@ from outlast.run.lookup import run_reference
 
 
 def show_run(run: RunReport, *more: tuple[str, str]) -> None:
-    """Print the short verdict, or the full report with -v, followed by more labels and their texts."""
+    """Print the short verdict, or the full report with -v. Then print each (label, text) pair in ``more``."""
     if MANNER.verbose:
         print_run(OUT, run)
     else:
