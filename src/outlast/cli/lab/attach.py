@@ -1,4 +1,4 @@
-"""``outlast attach`` and ``detach``: a cluster that is not ours, found, written down, and forgotten."""
+"""``outlast attach`` and ``outlast detach``: discover and register an existing cluster, and unregister it."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ async def attach(
         ) or await (discover_project(compose, name, tls=tls) if compose else discover(sources, name, tls))
         known = known if ssh is None else over_ssh(known, ssh)
         file = files[0] if files else Path(output or f"{known.name}.yaml")
-        amended(known, allow=allow)  # refused before a file is written
+        amended(known, allow=allow)  # rejects invalid permissions before a file is written
         known = await _stored(file, known, StatedOptions(sources, bool(name), bool(ssh)), quiet=as_json)
     elif name is not None or output is not None or ssh is not None:
         raise ConfigError(
@@ -153,7 +153,7 @@ async def attach(
 def _platform_options(
     sources: Sequence[str], flags: Mapping[str, str | None], ssh: str | None
 ) -> dict[str, str]:
-    """Return the options for a k8s:// URL. Raises ConfigError for one that does not go with the sources."""
+    """Return the options for a k8s:// URL. Raises ConfigError for an option that does not apply to the sources."""
     stated = {name: flags[name.replace("-", "_")] for name in _KUBERNETES_OPTIONS}
     options = {name: value for name, value in stated.items() if value is not None}
     if any(map(platform_of, sources)):
@@ -171,7 +171,7 @@ def _platform_options(
 
 
 async def _stored(file: Path, found: AttachedSpec, stated: StatedOptions, *, quiet: bool) -> AttachedSpec:
-    """Write what was found to a new file, or merge it into the cluster's file. Return what is to be attached."""
+    """Write the discovered cluster to a new file, or merge it into its existing file. Return the spec to attach."""
     found, existed = await as_observed(found), file.exists()
     if existed:
         found, notes = await update_file(file, found, stated)
@@ -227,7 +227,7 @@ def _is_file(source: str) -> bool:
 
 
 def _known(sources: Sequence[str]) -> AttachedSpec | None:
-    """Return what a file or an attached lab says, None where the sources are to be asked."""
+    """Return the spec from a file or an attached lab, or None if the cluster must be discovered."""
     (first, *more) = sources
     is_file = _is_file(first)
     is_lab = first in lookup.labs() and lookup.is_attached(first)

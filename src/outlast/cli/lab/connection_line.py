@@ -1,4 +1,4 @@
-"""The line that connects a person's own psql to a lab."""
+"""Builds the command line with which the user's own psql can connect to a lab."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ _SERVERS = ("primary", "standby", "read-only")
 
 
 def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
-    """Return how to connect to the primary from this machine, and where the password is; [] without PostgreSQL.
+    """Return lines that show how to connect to the primary and where the passwords are, or [] without PostgreSQL.
 
-    libpq tries the published ports until one leads to a server that takes writes, so the line works after a failover.
+    libpq tries the published ports until it finds a server that accepts writes, so the command still works
+    after a failover.
     """
     ports = [str(node.published_port) for node in view.nodes if node.role in _SERVERS and node.published_port]
     if not isinstance(cluster, HasServers) or not ports:

@@ -1,4 +1,4 @@
-"""``outlast exec``: a program on a host of a lab, on this terminal."""
+"""``outlast exec``: runs a program on one of a lab's hosts, attached to this terminal."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
             env["PATH"] = ":".join(map(str, (*first, others)))
         program = Program(command[0], command, "log/exec.log", env=env)
         process = await machine.attach(program, streams)
-    except HostError as error:  # no such program, a host that is off
+    except HostError as error:  # the program does not exist, or the host is powered off
         raise UnavailableError(
             error.message, hint=f"to list the available programs, run: outlast exec {host} ls /usr/bin"
         ) from error
@@ -64,14 +64,14 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
 
 
 def _written(file: int) -> str:
-    """Return all that was written to a file in memory, and close it."""
+    """Return the content of an in-memory file, and close it."""
     with os.fdopen(file, "rb") as opened:
         opened.seek(0)
         return opened.read().decode(errors="replace")
 
 
 def _terminal() -> list[int]:
-    """Return our own input, output and errors, as descriptors; /dev/null for one that was closed."""
+    """Return the file descriptors of stdin, stdout and stderr. A closed stream is replaced by /dev/null."""
     streams = (sys.stdin, sys.stdout, sys.stderr)
     return [os.open(os.devnull, os.O_RDWR) if stream is None else stream.fileno() for stream in streams]
 

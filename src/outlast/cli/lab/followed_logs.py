@@ -1,4 +1,4 @@
-"""What logs say from now on, line by line, whichever file a server turns to."""
+"""Follows the logs of nodes line by line, even when a server switches to a new log file."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from outlast.systems.base import Cluster
 
 LOOK_S: Final = 0.2
 READ_BYTES_MAX: Final = 1 << 20
-"""Of one log in one look: a log that grows faster is read over several."""
+"""The most that is read from one log in one poll. A log that grows faster is read over several polls."""
 
 
 @dataclass
 class FollowedFile:
-    """A file of which only what comes is wanted. at: the byte from where."""
+    """A file that is being followed. ``at`` is the byte offset from which to read next."""
 
     path: Path
     at: int
     _rest: bytes = field(default=b"", init=False)
 
     def new_lines(self) -> list[str]:
-        """Return the lines that were ended since the last look; from its start when it was made anew."""
+        """Return the lines that were completed since the last call. A file that has shrunk is read from its start."""
         try:
             with self.path.open("rb") as log:
                 if log.seek(0, 2) < self.at:
@@ -49,14 +49,14 @@ class FollowedLogs:
     _files: dict[tuple[str, str], FollowedFile] = field(default_factory=dict, init=False)
 
     def begin(self) -> None:
-        """Leave out all that the logs say so far."""
+        """Skip the current content of the logs."""
         for node in self.nodes:
             for log, path in log_files(self.cluster, node).items():
                 size = path.stat().st_size if path.exists() else 0
                 self._files[node, log] = FollowedFile(path, size)
 
     def new_lines(self) -> list[tuple[str, str, str]]:
-        """Return node, log and line of all that is new."""
+        """Return each new line as (node, log name, line)."""
         lines = []
         for node in self.nodes:
             for log, path in log_files(self.cluster, node).items():
@@ -68,7 +68,7 @@ class FollowedLogs:
 
 
 async def follow_logs(logs: FollowedLogs, write: Callable[[str], None] = say) -> None:
-    """Write new lines until cancelled, each behind its node and log, and flush them at once."""
+    """Write new lines until cancelled, each prefixed with its node and its log's name."""
     while True:
         for node, log, line in logs.new_lines():
             write(f"{node} {log} | {line}")

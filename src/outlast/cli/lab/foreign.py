@@ -1,4 +1,4 @@
-"""``outlast status --dsn``: a look at a cluster that we did not make, for a person or as JSON."""
+"""``outlast status --dsn``: shows the status of a cluster that Outlast did not create, as text or JSON."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 async def status_of(dsn: str, *, as_json: bool) -> int:
-    """Print a cluster behind a connection string; returns 0 when it has one primary and all of it is well, else 1."""
+    """Print the status of the cluster at a DSN. Return 0 if it is healthy and has one primary, and 1 otherwise."""
     cluster = await look(dsn)
     if as_json:
         print_json(document(cluster))
@@ -26,7 +26,7 @@ async def status_of(dsn: str, *, as_json: bool) -> int:
 
 
 def document(cluster: ForeignCluster) -> dict[str, JSON]:
-    """Return it in the shape of ``status --json``, with fields of its own after."""
+    """Return the status in the format of ``status --json``, followed by additional fields."""
     nodes: list[JSON] = [asdict(node) for node in cluster.nodes]
     losses: list[JSON] = [_loss(loss) for loss in cluster.failovers]
     asked: list[JSON] = list(cluster.asked)

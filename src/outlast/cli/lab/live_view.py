@@ -1,4 +1,4 @@
-"""What a terminal shows of a lab while it is watched: nodes, and of a run its throughput, outage and faults."""
+"""The live terminal view of a lab: its nodes and faults, and the throughput and downtime of the current run."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _BLOCKS: Final = "▁▂▃▄▅▆▇█"
 
 
 def sparkline(rates: list[float]) -> str:
-    """Return rates as a row of blocks, the highest as high as a line; ``·`` where nothing was acknowledged."""
+    """Return a sparkline that is scaled to the highest rate. A ``·`` means that nothing was acknowledged."""
     top = max(rates, default=0.0)
     return "".join(
         "·" if rate <= 0 or not top else _BLOCKS[min(len(_BLOCKS) - 1, int(rate / top * len(_BLOCKS)))]
@@ -46,16 +46,16 @@ def node_table(view: ClusterView) -> Table:
 
 
 class Watched:
-    """What is shown of one lab, look by look."""
+    """Renders successive samples of one lab, and keeps the recent commit rates for the sparkline."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._rates: deque[float] = deque(maxlen=RATES_KEPT)
 
     async def look(self) -> tuple[str, RenderableType, str]:
-        """Return a headline, all that a terminal shows below it, and the words for where nothing is overwritten.
+        """Sample the lab. Return a headline, the body for a terminal, and a one-line summary for other output.
 
-        The words change only when something has happened, not with every figure.
+        The summary omits the figures, so that it changes only when something has happened.
         """
         cluster = self._cluster
         view = await cluster.view()
@@ -101,7 +101,7 @@ class Watched:
 
 
 async def watch(cluster: Cluster, end_ns: int | None, show: Watcher) -> None:
-    """Show a lab every second until cancelled, or until end_ns."""
+    """Show a lab every second, until cancelled or until ``end_ns``."""
     watched = Watched(cluster)
     while True:
         show(*await watched.look())
@@ -112,7 +112,7 @@ async def watch(cluster: Cluster, end_ns: int | None, show: Watcher) -> None:
 
 @contextlib.asynccontextmanager
 async def shown_below(cluster: Cluster, progress: Reporter) -> AsyncIterator[None]:
-    """Show a lab below the line of progress for the length of a with block; where nothing is overwritten, not."""
+    """Show a lab below the progress line for the duration of a ``with`` block. This works only on a terminal."""
     if not progress.is_live:
         yield
         return

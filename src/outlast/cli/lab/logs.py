@@ -1,4 +1,4 @@
-"""``outlast logs``: the last lines of the nodes' logs, and what they say from then on."""
+"""``outlast logs``: prints the last lines of the nodes' logs, and optionally follows them."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def logs(lab: str | None, node: str | None, lines: int, follow: bool, as_j
     chosen = [node] if node else names
     following = FollowedLogs(cluster, chosen)
     if follow:
-        following.begin()  # before the last lines are read, so that none between is missed
+        following.begin()  # before reading the last lines, so that no line is missed in between
     documents: list[JSON] = []
     for name in chosen:
         for log, path in log_files(cluster, name).items():

@@ -1,4 +1,4 @@
-"""A cluster as lines of plain text: what a look at it prints, without waiting for Rich to be imported."""
+"""Formats a cluster's status as plain text, so that printing it does not need the slow import of Rich."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ COLUMNS: Final = (
 
 
 def headline(view: ClusterView, cluster: Cluster) -> str:
-    """Return a lab's state in a line."""
+    """Return a one-line summary of a lab's state."""
     state = "healthy" if view.ready else f"not healthy: {view.missing}"
     if view.paused:
         state += "; automatic failover is paused (run 'outlast resume' to turn it back on)"
@@ -40,7 +40,7 @@ def headline(view: ClusterView, cluster: Cluster) -> str:
 
 
 def node_rows(nodes: Sequence[NodeView]) -> list[tuple[str, ...]]:
-    """Return the table's head and a row for each node; a column that would say nothing is left out."""
+    """Return the table's header and a row for each node. Empty columns are omitted."""
     rows = [COLUMNS, *map(_cells, nodes)]
     told = [any(column[1:]) for column in zip(*rows, strict=True)]
     return [tuple(compress(row, told)) for row in rows]
@@ -62,7 +62,7 @@ def _cells(node: NodeView) -> tuple[str, ...]:
 
 
 def _lags(node: NodeView) -> str:
-    """Return how long the newest WAL took to be written, flushed and replayed; PostgreSQL forgets it when idle."""
+    """Format the write, flush and replay lag. PostgreSQL stops reporting them when the primary is idle."""
     lags_s = (node.write_lag_s, node.flush_lag_s, node.replay_lag_s)
     if all(lag is None for lag in lags_s):
         return ""
@@ -70,7 +70,7 @@ def _lags(node: NodeView) -> str:
 
 
 def print_nodes(nodes: Sequence[NodeView]) -> None:
-    """Print the nodes as a table, its head in bold on a terminal."""
+    """Print the nodes as a table. On a terminal, the header is bold."""
     rows = node_rows(nodes)
     widths = [max(map(_width, column)) for column in zip(*rows, strict=True)]
     head, *lines = [_line(row, widths) for row in rows]
@@ -83,5 +83,5 @@ def _line(row: Sequence[str], widths: Sequence[int]) -> str:
 
 
 def _width(text: str) -> int:
-    """Return the columns that a text takes on a terminal."""
+    """Return the width of a text in terminal columns."""
     return sum(1 + (unicodedata.east_asian_width(char) in "WF") for char in text)

@@ -23,17 +23,20 @@ from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
 from outlast.systems import credentials
 
 ELSEWHERE: Final = ("PGHOSTADDR", "PGSERVICE", "PGPASSWORD", "PGTARGETSESSIONATTRS")
-"""What a person's own environment may say that leads past the node. Source: libpq's environment variables."""
+"""Environment variables that could override the chosen node or its password, and are therefore removed.
+
+Source: libpq's environment variables.
+"""
 
 USUAL_PORT: Final = 5432
 ANSWER_TIMEOUT_S: Final = 2.0
 
 NO_SESSION: Final = 2
-"""psql's exit code when it got no connection, or lost it."""
+"""psql's exit code when the connection failed or was lost."""
 
 
 class PsqlCommand(ProgramCommand):
-    """psql would take ``--`` for the end of its options."""
+    """Does not pass ``--`` on to psql, which would treat it as the end of its options."""
 
     program_knows_dashes = False
 
@@ -59,7 +62,7 @@ async def psql(
     ARGUMENTS after -- are passed to psql unchanged.
     """
     opened = lookup.open_lab(lab, lookup.LOOK)
-    if as_json and node is None:  # the document names it
+    if as_json and node is None:  # the JSON output includes the node's name
         node = (await lookup.attach(opened.name, lookup.LOOK).view()).primary
         if node is None:
             raise ClusterError(
@@ -67,7 +70,7 @@ async def psql(
             )
     is_attached = lookup.is_attached(opened.name)
     if is_attached:
-        # here: a lab's psql waits for no driver
+        # Imported here, so that psql on a local lab does not wait for the database driver to load.
         from outlast.plugins.attached.environment import opened_environment
 
         told = await opened_environment(opened, node)
@@ -81,7 +84,7 @@ async def psql(
 
 
 async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
-    """Return libpq's environment for a lab of ours."""
+    """Return the libpq environment that connects to a lab that Outlast created."""
     spec = lookup.read_document(opened)
     nodes = [member["name"] for member in spec["nodes"]]
     if not any(port.target_port == USUAL_PORT for name, port in opened.published.items() if name in nodes):
@@ -99,12 +102,12 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
     targets = await _answering(opened, nodes) if node is None else [node]
     if not targets:
         raise ClusterError(f"no server in lab {opened.name} is responding", hint="check 'outlast status'")
-    user = "postgres" if superuser or monitor_database else spec["user"]  # the application has no role there
+    user = "postgres" if superuser or monitor_database else spec["user"]  # a monitor has no app user
     usual = monitor_database or spec["database"]
     return {name: value for name, value in os.environ.items() if name not in ELSEWHERE} | {
         "PGHOST": ",".join("127.0.0.1" for _ in targets),
         "PGPORT": ",".join(str(opened.published[name].port) for name in targets),
-        # libpq finds the primary by itself, sooner than we could ask all nodes.
+        # libpq finds the primary by itself, which is faster than querying every node first.
         "PGTARGETSESSIONATTRS": "read-write" if node is None else "any",
         "PGUSER": user,
         "PGDATABASE": usual,
@@ -125,7 +128,7 @@ def _monitor_database(opened: OwnLab, service: str | None) -> str | None:
 
 
 async def _run(env: Mapping[str, str], node: str | None, argv: Sequence[str], *, as_json: bool) -> int:
-    # psql talks to the person's own terminal; this process waits and passes its status on.
+    # psql uses the user's terminal directly. This process waits for it, and returns its exit status.
     done = await asyncio.to_thread(
         lambda: subprocess.run(
             argv, env=env, capture_output=as_json, text=True, errors="replace", check=False
@@ -141,9 +144,10 @@ async def _run(env: Mapping[str, str], node: str | None, argv: Sequence[str], *,
 
 
 async def _answering(lab: Lab, nodes: Sequence[str]) -> list[str]:
-    """Return the nodes whose server answers at its published port, all asked at once.
+    """Return the nodes whose server responds on its published port. The nodes are probed concurrently.
 
-    libpq itself goes on to the next host only when it gets no connection, and a published port always gives one.
+    libpq tries the next host only if it cannot connect, but a published port accepts connections even when its
+    server is down.
     """
 
     async def answers(name: str) -> bool:

@@ -1,7 +1,8 @@
-"""``outlast up -i``: asks on a terminal what the cluster should be, shows the file that says so, and may keep it.
+"""``outlast up -i``: asks for a cluster's settings, shows the resulting cluster file, and offers to save it.
 
-Every answer is tried at once, with those before it: one that makes no sound cluster, or none that this machine can run,
-is told why and asked again. What was given as an option is not asked. Questions go to stderr.
+Each answer is validated immediately, together with the earlier ones. If the cluster would be invalid or could
+not run on this machine, the reason is shown and the question is repeated. Settings that were given as options
+are not asked for. Questions go to stderr.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ SUFFIXES: Final = (".yaml", ".yml")
 
 @dataclass(frozen=True, slots=True)
 class Answers:
-    """What was asked for. name: of the lab. up: whether it is to be brought up now."""
+    """The user's choices: the cluster, the ``name`` of its lab, and whether to start it now (``up``)."""
 
     spec: ClusterSpec
     name: str
@@ -46,10 +47,11 @@ class Answers:
 
 
 def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[str]) -> Answers:
-    """Ask for a cluster, starting from a preset or file and what was set already.
+    """Ask for a cluster's settings, starting from a preset or a file and the given overrides.
 
-    Raises ConfigError where nobody can be asked, and for a file of several clusters; click.Abort when the person
-    gives up.
+    Raises:
+        ConfigError: stdin is not a terminal, or the file describes several clusters.
+        click.Abort: The user cancelled.
     """
     if not sys.stdin.isatty():
         raise ConfigError(
@@ -84,7 +86,10 @@ def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[
 
 
 class _Asked:
-    """The cluster so far: a source, and the overrides that answers and options make. Later ones win, options last."""
+    """The cluster so far: a preset or file, and the overrides from answers and options.
+
+    Later answers override earlier ones, and options override all answers.
+    """
 
     def __init__(self, source: str, given: list[str]) -> None:
         self._source = source
@@ -95,7 +100,7 @@ class _Asked:
         self._keys = {parse_override(text).path[0] for text in given}
 
     def spec(self, *more: str, route: str | None = None) -> ClusterSpec:
-        """Return the cluster, with more answers. Raises ConfigError or UnavailableError for what can't be."""
+        """Return the cluster with further overrides. Raises ConfigError or UnavailableError if it is not usable."""
         spec = load_cluster(self._source, [*self._answers, *more, *self._given])
         spec = with_route(spec, route or self._route)
         spec = with_monitoring(spec, "grafana") if self._monitored else spec
@@ -106,7 +111,7 @@ class _Asked:
         return spec
 
     def system(self) -> None:
-        """Ask for the system, unless it is given; another than the source's begins from that one's preset."""
+        """Ask for the system, unless it was given. Choosing a different system switches to that system's preset."""
         own = load_cluster(self._source, self._given).system
         if "system" in self._keys or self._source not in preset_names():
             return
@@ -125,7 +130,7 @@ class _Asked:
         _valid(f"System ({', '.join(system_names())})", own, check)
 
     def members(self) -> None:
-        """Ask how many nodes there are, how many of these only serve reads, and how many members of the DCS."""
+        """Ask for the number of nodes, of read-only nodes and of DCS members."""
         spec = self.spec()
         count = len(spec.nodes)
         readers = sum(node.role == "read-only" for node in spec.nodes)
@@ -159,7 +164,7 @@ class _Asked:
             self._drop_ports()
 
     def _drop_ports(self) -> None:
-        """Other nodes than the source's have other names: what that pins for its own is free."""
+        """Discard the source's fixed ports. They are assigned by name, and the names change with the members."""
         self._answers.append("ports={}")
 
     def setting(self, key: str, question: str, now: str | None = None) -> None:
@@ -192,7 +197,7 @@ class _Asked:
         self._route = None if answer == "none" else answer
 
     def monitoring(self, *, wanted: bool) -> None:
-        """Ask for Prometheus, Alertmanager and an exporter, unless they are wanted or there already."""
+        """Ask whether to add Prometheus, Alertmanager and an exporter, unless they are requested or present."""
         there = any(service.kind == "prometheus" for service in self.spec().services)
         self._monitored = wanted or (
             not there
@@ -228,7 +233,11 @@ def _has_servers(spec: ClusterSpec) -> bool:
 
 
 def _valid(question: str, default: str, check: Callable[[str], None], accept: str | None = None) -> str:
-    """Ask until check raises no error; its words are shown. accept: an answer that needs no check."""
+    """Repeat a question until ``check`` accepts the answer, and show the error for each rejected one.
+
+    Args:
+        accept: An answer that is accepted without a check.
+    """
     while True:
         answer = str(click.prompt(question, default=default, show_default=bool(default), err=True)).strip()
         if answer == accept:

@@ -84,12 +84,12 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
 
 
 def node_documents(view: ClusterView, cluster: Cluster) -> list[JSON]:
-    """Return the nodes as status prints them, the lab's other hosts last."""
+    """Return the nodes as ``status --json`` prints them, followed by the lab's other hosts."""
     return [node_document(node) for node in (*view.nodes, *other_hosts(view, cluster))]
 
 
 def other_hosts(view: ClusterView, cluster: Cluster) -> list[NodeView]:
-    """Return the lab's hosts that are no nodes of the cluster: clients, and what was restored, which has a port."""
+    """Return the lab's hosts that are not cluster nodes: clients, and restored servers. Only the latter have a port."""
     known = {node.name for node in view.nodes}
     others = []
     for name, host in cluster.lab.hosts.items():
@@ -112,9 +112,10 @@ def other_hosts(view: ClusterView, cluster: Cluster) -> list[NodeView]:
 
 
 def node_document(node: NodeView) -> dict[str, JSON]:
-    """Return one node as status prints it; a server also under the names that pg_auto_failover's state has for it.
+    """Return one node as ``status --json`` prints it.
 
-    So that what was written for its JSON (``.nodes[] | select(.reportedstate == "primary")``) works on any system.
+    A server also gets the field names of pg_auto_failover's state. Scripts written for that format, such as
+    ``.nodes[] | select(.reportedstate == "primary")``, therefore work on any system.
     """
     document: dict[str, JSON] = asdict(node)
     if node.role not in SERVERS:

@@ -1,4 +1,4 @@
-"""``outlast up``: bring up a cluster on a lab of its own."""
+"""``outlast up``: starts a cluster in a new lab."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class UpOptions:
-    """What a person said of a cluster that is to come up. extras: what to start beside it."""
+    """The options of ``up``. ``extras`` lists the additional services from ``--with``."""
 
     config: str | None
     compose: Path | None
@@ -135,7 +135,7 @@ async def _up_all(
     try:
         for spec in specs:
             made.append(await _up(spec, name, extras, env_file))
-    except BaseException:  # all of a file, or nothing of it
+    except BaseException:  # start either all of a file's clusters or none
         for brought_up, _view in reversed(made):
             await asyncio.shield(take_down(brought_up.cluster.lab.name))
         raise

@@ -30,14 +30,14 @@ also_lab_option = click.option(
 
 
 class Moment(ValueType[datetime]):
-    """A time as ISO 8601 has it; without a zone it is this machine's."""
+    """An ISO 8601 timestamp. Without a time zone, it is in this machine's local time."""
 
     name = "time"
 
     def convert(
         self, value: object, param: click.Parameter | None, context: click.Context | None
     ) -> datetime:
-        """Return the moment, with its zone."""
+        """Return a timezone-aware datetime."""
         if isinstance(value, datetime):
             return value
         try:
@@ -109,7 +109,13 @@ async def backups(lab: str | None, lab_too: str | None, as_json: bool) -> None:
 
 @dataclass(frozen=True, slots=True)
 class RestoreOptions:
-    """What a person said of a restore. to: a time; point: the name of a restore point. lab_too: LAB, as an option."""
+    """The options of ``restore``.
+
+    Attributes:
+        lab_too: The value of ``--lab``, which is an alternative to the LAB argument.
+        to: The time to recover to.
+        point: The name of the restore point to recover to.
+    """
 
     lab_too: str | None
     to: datetime | None
@@ -120,7 +126,7 @@ class RestoreOptions:
     as_json: bool
 
     def target(self) -> RecoveryTarget:
-        """Return where to stop. Raises UsageError for two of them."""
+        """Return the recovery target. Raises UsageError if more than one is given."""
         if sum((self.to is not None, self.point is not None, self.latest)) > 1:
             raise click.UsageError("specify only one of --to, --name and --latest")
         if self.to is not None:

@@ -1,7 +1,8 @@
-"""The program ``pgbalancer-cluster``: clusters with balancers, from one JSON file, under its makers' commands.
+"""The ``pgbalancer-cluster`` program, which manages clusters with balancers from one JSON file.
 
-A thin way to the same labs that ``outlast`` works on: one lab a balancer, named after the cluster. The commands may be
-spelled as options too (``--init``), and without ``--config`` the file of the last call is taken.
+It offers the commands of pgbalancer's own tool as a thin layer over the labs that ``outlast`` uses. Each
+balancer has one lab, which is named after the cluster. The commands can also be written as options
+(``--init``). Without ``--config``, the file from the previous call is used.
 """
 
 from __future__ import annotations
@@ -56,12 +57,12 @@ class ActionOptions:
 
 
 def main() -> None:
-    """Run the program; exits as ``outlast`` does."""
+    """Run the program, with the same exit codes as ``outlast``."""
     sys.exit(run(spelled(sys.argv[1:]), balancers, "pgbalancer-cluster"))
 
 
 def spelled(arguments: Sequence[str]) -> list[str]:
-    """Return the arguments with an action that is spelled as an option as the word that it is."""
+    """Replace each action that is written as an option, such as ``--init``, with its plain name."""
     options = {f"--{action}": action for action in ACTIONS}
     return [options.get(argument, argument) for argument in arguments]
 
@@ -146,14 +147,14 @@ async def balancers(
 
 
 def _neighbours(spec: ClusterSpec, specs: Sequence[ClusterSpec]) -> list[ClusterSpec]:
-    """Return the other balancers' clusters as the file describes them, and with the replicas added since."""
+    """Return the other balancers' clusters, both as the file describes them and with any replicas added since."""
     others = [other for other in specs if other.name != spec.name]
     stored = [lookup.lab_folder(other.name) / lookup.SPEC_NAME for other in others]
     return [*others, *(read_stored_cluster(path) for path in stored if path.exists())]
 
 
 async def _require_destroyed(described: BalancerCluster, specs: Sequence[ClusterSpec], file: str) -> None:
-    """Raise ConfigError if a lab of the file exists."""
+    """Raise ConfigError if any of the file's labs already exists."""
     await sweep()
     if any(spec.name in lookup.labs() for spec in specs):
         raise ConfigError(
@@ -163,7 +164,7 @@ async def _require_destroyed(described: BalancerCluster, specs: Sequence[Cluster
 
 
 def _runtime(given: str | None) -> str:
-    """Choose the runtime, unless one is given, and say which it is."""
+    """Choose a runtime unless one is given, and print which one is used."""
     reason = None if given else no_containers()
     chosen = given or (NETNS if reason else DOCKER)
     ERR.print(literal_text(f"Runtime: {chosen}" + (f" ({reason})" if reason else "")))
@@ -173,7 +174,7 @@ def _runtime(given: str | None) -> str:
 async def _init(
     described: BalancerCluster, specs: Sequence[ClusterSpec], verbose: bool, as_json: bool
 ) -> None:
-    """Bring every balancer's cluster up, or none of them."""
+    """Start every balancer's cluster. If one fails, remove those that have already started."""
     made: list[str] = []
     tell = _teller(verbose)
     shown: list[JSON] = []
@@ -205,7 +206,7 @@ async def _init(
 
 
 async def _healthy(cluster: Cluster, node: str) -> int:
-    """Return after how many looks a node was healthy. Raises ConfigError when it never was."""
+    """Poll until a node is healthy, and return the number of polls. Raises ConfigError if it never is."""
     for checks in range(1, HEALTH_CHECKS_MAX + 1):
         if (await cluster.view()).node(node).healthy:
             return checks
@@ -214,7 +215,7 @@ async def _healthy(cluster: Cluster, node: str) -> int:
 
 
 async def _status(described: BalancerCluster, specs: Sequence[ClusterSpec], as_json: bool) -> int:
-    """Show every balancer and the servers behind it; returns 1 when something of it is not well."""
+    """Show every balancer and its servers. Return 1 if any cluster is not running or not healthy."""
     up = lookup.labs()
     documents: list[JSON] = []
     well = True
@@ -288,7 +289,7 @@ def _show(name: str, views: Sequence[BalancerView], view: ClusterView) -> None:
 
 
 async def _destroy(described: BalancerCluster, specs: Sequence[ClusterSpec], as_json: bool) -> int:
-    """Remove every lab of the file and prove that nothing is left of it."""
+    """Remove all of the file's labs. Return 1 if anything is left behind."""
     up = lookup.labs()
     there = [spec for spec in specs if spec.name in up]
     documents: list[JSON] = []
@@ -333,7 +334,7 @@ def _teller(verbose: bool) -> Progress:
 
 
 def _config(given: str | None) -> str:
-    """Return the file to work on: the given one, else that of the last call. Raises ConfigError."""
+    """Return the given configuration file, or else the one from the previous call. Raises ConfigError."""
     if given is not None:
         return given
     try:
@@ -347,7 +348,7 @@ def _config(given: str | None) -> str:
 
 def _remember(file: str) -> None:
     text = json.dumps({"config": str(Path(file).resolve())})
-    with contextlib.suppress(OSError):  # a state folder that is read-only: only the convenience is lost
+    with contextlib.suppress(OSError):  # if the state directory is read-only, the file is just not remembered
         (state_folder() / REMEMBERED).write_text(text)
 
 

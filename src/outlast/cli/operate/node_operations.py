@@ -1,4 +1,4 @@
-"""Commands that change a cluster that runs: add-node, remove-node, reseed, maintenance, set."""
+"""Commands that change a running cluster: add-node, remove-node, reseed, maintenance and set."""
 
 from __future__ import annotations
 

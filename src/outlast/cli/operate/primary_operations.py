@@ -77,7 +77,7 @@ async def restart(lab: str | None, nodes: tuple[str, ...], as_json: bool) -> Non
 
 
 async def _move(cluster: Cluster, what: str, move: Callable[[], Awaitable[str]], as_json: bool) -> None:
-    """Move the primary, wait until all is whole again, and say how long both took."""
+    """Move the primary, wait until the cluster is healthy again, and print how long each step took."""
     start = now_ns()
     with Reporter(what, quiet=as_json) as progress:
         progress("sending the request to the cluster manager")

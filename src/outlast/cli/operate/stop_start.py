@@ -1,6 +1,6 @@
-"""Commands that stop what would go on by itself: stop and start for nodes, pause and resume for the manager's acting.
+"""Commands that stop and start nodes, and that pause and resume automatic failover.
 
-Their names are those of compose, patronictl and pg_autoctl.
+Their names follow those of Docker Compose, patronictl and pg_autoctl.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from outlast.history.history import JSON
 
 STOP: Final = "stop_all_start_all"
-"""The fault that a stop is: so that heal and a drill's end know of it, and whatever process comes later."""
+"""``stop`` injects this fault. The journal then tells ``heal``, the end of a drill and later processes about it."""
 
 HEALTHY_TIMEOUT_S: Final = 120.0
 
@@ -125,7 +125,7 @@ async def _pause(lab: str | None, on: bool, as_json: bool) -> None:
 
 
 def _stops(cluster: Cluster, node: str) -> list[journal.Entry]:
-    """Return the open stops of a node alone."""
+    """Return the journal entries of the active stops that target only this node."""
     return [
         entry
         for entry in journal.entries(cluster.lab)
