@@ -1,4 +1,4 @@
-"""Shows an assessment in the forms that were asked for, for ``outlast assess`` and ``outlast report``."""
+"""Shows an assessment in the requested formats, for ``outlast assess`` and ``outlast report``."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def show_assessment(
 
     With brief, the text is only a summary, unless -v was given.
     """
-    if as_text and not as_json:  # first: a file may fail to be written
+    if as_text and not as_json:  # print first, because writing a file may fail
         if brief and not MANNER.verbose:
             print_assessment_summary(OUT, assessment, run_reference(assessment.store))
         else:

@@ -1,4 +1,4 @@
-"""``outlast dashboards``: the Grafana dashboards, written for a person's own Grafana."""
+"""``outlast dashboards``: writes the Grafana dashboards for use in the user's own Grafana."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``outlast export``: a history for another checker, a cluster for its own programs."""
+"""``outlast export``: exports a history for another checker, a cluster's configuration, or a JSON schema."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
 
 
 class ExportGroup(click.Group):
-    """What to write is a word; without one it is a run: ``export RUN --format F``."""
+    """A command group whose default subcommand is ``run``, so that ``export RUN --format F`` works."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Put ``run`` before words that begin with none of the commands."""
+        """Insert ``run`` if the arguments do not start with a subcommand."""
         if args and args[0] not in (*self.commands, *ctx.help_option_names):
             args = ["run", *args]
         return super().parse_args(ctx, args)
@@ -65,7 +65,7 @@ def export_run(
         )
     ours = stored(source, read_as)
     place = Path(source) if ours is None else ours
-    # Porcupine's logs hold keys and their values, and no requests of etcd.
+    # Porcupine's logs contain keys and values instead of etcd requests, so they need the kv model.
     history = read_history(
         place,
         read_as if ours is None else "outlast",
@@ -169,7 +169,7 @@ def export_compose(
     The project contains a Compose file, a Dockerfile and the configuration files. With monitoring, it includes the
     Grafana dashboards. New passwords are generated in its .env file; an existing project keeps its passwords.
     """
-    # Here, as with the next: a history needs no cluster.
+    # Imported here, because exporting a history does not need the cluster modules.
     from outlast.plugins.compose.export.project import SECRET_FILE, kept_passwords, project_of
     from outlast.plugins.monitoring.services import with_monitoring
 

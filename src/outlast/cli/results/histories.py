@@ -1,4 +1,4 @@
-"""``outlast check``: a history, ours or another's, judged offline."""
+"""``outlast check``: checks a history from Outlast or another tool, without a cluster."""
 
 from __future__ import annotations
 
@@ -35,17 +35,17 @@ _SHOWN: Final = (
     *("name", "verdict", "anomalies", "elapsed_s", "summary", "value", "limit", "evidence"),
     *("consistency", "explained", "cause", "judged"),
 )
-"""What ``check --json`` says of each finding."""
+"""The fields of each finding that ``check --json`` prints."""
 _ELLE_NAMES: Final = {"edn": "jepsen-edn", "set-full": "set"}
-"""What elle-cli calls formats and models of ours."""
+"""Maps elle-cli's names of formats and models to Outlast's."""
 _ELLE_INVARIANTS: Final = ("set", "counter")
-"""Models that elle-cli asks only for their invariants."""
+"""The models for which elle-cli checks only invariants."""
 _ELLE_WORDS: Final = {Verdict.PASS: "true", Verdict.FAIL: "false"}
 _ELLE_FAILED, _ELLE_BROKEN = 1, 255
 
 
 class _Listed(click.Option):
-    """An option whose help lists what plugins offer, and is therefore written only when it is shown."""
+    """An option whose help lists what plugins offer. The help text is therefore built only when it is shown."""
 
     def __init__(self, *names: Any, text: Callable[[], str], **settings: Any) -> None:
         self._text = text
@@ -62,7 +62,7 @@ max_size_option: Final = click.option(
 
 
 def size_limit(max_size: str | None, run: Path | None = None) -> int:
-    """Return the bytes that --max-size allows. Raises ConfigError for what is not a size, and for a stored run."""
+    """Return the ``--max-size`` limit in bytes. Raises ConfigError if it is invalid, or given for a stored run."""
     if max_size is None:
         return DEFAULT_MAX_BYTES
     if run is not None:
@@ -79,7 +79,7 @@ def size_limit(max_size: str | None, run: Path | None = None) -> int:
 
 @dataclass(frozen=True, slots=True)
 class _JudgeOptions:
-    """How a history is to be judged, in a person's words; None where nothing was said."""
+    """The options of ``check`` as the user wrote them. An option that was not given is None."""
 
     format_: str | None
     model: str | None
@@ -94,7 +94,7 @@ class _JudgeOptions:
 
     @property
     def deadline_s(self) -> float:
-        """Seconds for reading and all checkers. Raises ConfigError for what is not a duration."""
+        """The time limit for reading and checking, in seconds. Raises ConfigError for an invalid duration."""
         try:
             return DEFAULT_TIMEOUT_S if self.deadline is None else parse_duration_s(self.deadline)
         except ValueError as error:
@@ -102,7 +102,7 @@ class _JudgeOptions:
 
     @property
     def initial_value(self) -> JSON:
-        """The initial value. Raises ConfigError for text that is no JSON."""
+        """The parsed value of ``--initial``. Raises ConfigError if it is not valid JSON."""
         try:
             value: JSON = None if self.initial is None else json.loads(self.initial)
         except ValueError:
@@ -212,7 +212,7 @@ def check(
 
 
 def stored(source: str, format_: str | None) -> Path | None:
-    """Return the folder of a stored run, None for a history of someone else's."""
+    """Return the directory of a stored run, or None if the source is a history file or another tool's directory."""
     if format_ != "outlast":
         if format_ is not None or Path(source).is_file():
             return None
@@ -247,14 +247,14 @@ def _answer_as_elle(sources: Sequence[str], asked: _JudgeOptions) -> int:
 
 
 def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_json: bool) -> int:
-    # Here: these take half a second to import, and checking a file needs none of them.
+    # Imported here, because these take half a second to import and checking a file needs none of them.
     from outlast.config import stored_drill
     from outlast.history.store import load_run, save_document
     from outlast.run.conclude import judge_again
 
     deadline = None if asked.deadline is None else deadline_ns(asked.deadline_s)
     history, document = load_run(folder)
-    again = document  # a check in code has nothing to be judged by again
+    again = document  # a suite check has no drill, so it cannot be checked again
     if document.drill:
         drill = stored_drill(document.drill, str(folder / "run.json"), offline=True)
         again = judge_again(history, document, drill, deadline, warn)
@@ -274,7 +274,11 @@ def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_jso
 def _print_checks(
     name: str, verdict: Verdict, results: Sequence[CheckResult], how: dict[str, JSON] | None
 ) -> int:
-    """Print the results of checks and return the exit code. how: what else a JSON document says; None for words."""
+    """Print the results of checks, and return the exit code.
+
+    Args:
+        how: Additional fields for the JSON output, or None to print text.
+    """
     if how is not None:
         documents = [result.to_document() for result in results]
         checks: list[JSON] = [{key: document[key] for key in _SHOWN} for document in documents]

@@ -1,4 +1,4 @@
-"""``outlast notify``: posts the failovers and alerts of a lab that is up, as long as it runs."""
+"""``outlast notify``: posts a running lab's failovers and alerts to a webhook, until the command is stopped."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def notify(url: str, lab: str | None, for_s: float | None, as_json: bool) 
     cluster = lookup.attach(lab, lookup.LOOK)
     about: dict[str, JSON] = {"lab": cluster.lab.name}
     events: list[JSON] = []
-    with contextlib.suppress(asyncio.CancelledError):  # Ctrl-C is how it ends
+    with contextlib.suppress(asyncio.CancelledError):  # Ctrl-C is the normal way to stop
         async with notifying(
             cluster,
             about,

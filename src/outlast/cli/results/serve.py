@@ -1,4 +1,4 @@
-"""``outlast serve``: the live page and the control API under it."""
+"""``outlast serve``: serves the live page and its control API."""
 
 from __future__ import annotations
 
@@ -49,11 +49,11 @@ async def serve(port: int, token_file: str | None, no_token: bool, as_json: bool
         if as_json:
             print_json({"url": address, "token": shown})
             return
-        # The token stands in the fragment: a browser keeps that to itself, and so no log gets it.
+        # The token goes in the URL's fragment, which browsers do not send, so that it appears in no log.
         where = f"{address}#token={shown}" if shown else address
         ERR.print(literal_text(f"{where}\nPress Ctrl-C to stop."))
 
-    with contextlib.suppress(asyncio.CancelledError):  # to be stopped is how it ends
+    with contextlib.suppress(asyncio.CancelledError):  # Ctrl-C is the normal way to stop
         await server.serve(port, token, ready)
 
 

@@ -1,4 +1,4 @@
-"""The command that reports what is stored, and how stored things are found by name."""
+"""``outlast report``, and helpers that find stored runs by name."""
 
 from __future__ import annotations
 
@@ -48,11 +48,11 @@ def find_matrix(text: str) -> Path | None:
 
 
 def write_matrix(html_file: str, matrix: MatrixReport) -> None:
-    """Write a matrix's page to a file, with those of its runs that are still stored here."""
+    """Write a matrix's HTML page, including those of its runs that are still stored on this machine."""
     from outlast.report.html import write_matrix_page
 
     stores = [Path(store) for cell in matrix.cells for store in cell.figures.stores]
-    # A store that was moved, or came from another machine, lies among our own runs under its old name.
+    # If a run was moved or came from another machine, look for it by name in the local runs directory.
     stores = [store if store.exists() else run_folder(store.name) for store in stores]
     runs = [(load_run(folder), folder) for folder in stores if (folder / "run.json").is_file()]
     write_matrix_page(Path(html_file), matrix, runs)

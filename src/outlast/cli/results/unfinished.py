@@ -1,4 +1,4 @@
-"""What there is of a run that ended before it was judged: interrupted, killed, or with its machine."""
+"""Reports on a run that has no verdict, because it is still running, was interrupted or killed, or crashed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def report_unfinished(folder: Path, live: Live, as_json: bool) -> int:
-    """Tell how far a run came, and return the exit code of a run without a verdict. live: the last it showed."""
+    """Print how far a run got, and return the exit code for ``unknown``. ``live`` is the run's last sample."""
     state = "runs still" if live.is_running else "ended without a verdict"
     if as_json:
         faults: list[JSON] = [{**asdict(fault), "targets": list(fault.targets)} for fault in live.faults]

@@ -1,4 +1,4 @@
-"""``outlast bench``: measures Outlast beside its peers. The benches live in the checkout, not in the wheel."""
+"""``outlast bench``: compares Outlast with similar tools. The benchmarks are in the checkout, not in the wheel."""
 
 from __future__ import annotations
 
@@ -80,9 +80,10 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
 
 
 def _cases(name: str, runtime: str) -> list[Case]:
-    """Run the bench ``benchmarks/<name>.py`` of the checkout; for labs that are no namespaces ``<name>_<runtime>.py``.
+    """Run the checkout's ``benchmarks/<name>.py``, or ``<name>_<runtime>.py`` for a runtime other than namespaces.
 
-    Raises UnavailableError without it or what it needs.
+    Raises:
+        UnavailableError: The benchmark, or a package that it needs, is missing.
     """
     module = name.replace("-", "_")
     if runtime != NETNS:
@@ -100,7 +101,7 @@ def _cases(name: str, runtime: str) -> list[Case]:
     sys.path.insert(0, str(CHECKOUT))
     try:
         cases: list[Case] = importlib.import_module(f"benchmarks.{module}").cases()
-    except ModuleNotFoundError as error:  # a peer's client, or a part of ours that is optional
+    except ModuleNotFoundError as error:  # another tool's client, or an optional dependency
         raise UnavailableError(
             f"benchmark {name} requires a package that is not installed: {error.name}",
             hint=install_command("dev"),

@@ -1,4 +1,4 @@
-"""``outlast clean``: what stays on this machine after labs are gone, and its removal."""
+"""``outlast clean``: shows and removes the stored runs and the cache, which outlive labs."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ MIB: Final = 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Kept:
-    """One kind of what stays. option: what removes it."""
+    """One category of stored data. ``option`` is the command-line option that removes it."""
 
     what: str
     folder: Path
@@ -35,7 +35,7 @@ class Kept:
 
     @property
     def size_bytes(self) -> int:
-        """What its files take on disk; one that goes meanwhile counts nothing."""
+        """The total size of the files. A file that disappears during the count is ignored."""
         return sum(_size_bytes(entry) for entry in self.entries)
 
 
@@ -109,7 +109,7 @@ def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
 
 
 def _finished(run: Path) -> bool:
-    """Return whether nothing writes to a run any more: it has its document, or its lab is gone."""
+    """Return whether a run is safe to remove: it is not in use, and it has its result or no lab exists."""
     if is_in_use(run):  # an assessment has no lab while it simulates
         return False
     return is_stored(run) or _is_ended_assessment(run) or not lookup.labs()

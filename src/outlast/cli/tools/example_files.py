@@ -15,7 +15,7 @@ from outlast.extras import checkout
 from outlast.history.wording import plural
 
 _HIDDEN_EXAMPLES: Final = (".env.test", ".env.prod")
-"""Other names that start with a dot are the caches of tools."""
+"""The only dotfiles that are copied. Other names that start with a dot are the caches of tools."""
 
 
 @click.command()

@@ -1,4 +1,4 @@
-"""``outlast image``: what labs of containers start from, at the Docker daemon."""
+"""``outlast image``: manages the Docker images that container labs use."""
 
 from __future__ import annotations
 

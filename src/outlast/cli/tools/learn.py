@@ -1,4 +1,4 @@
-"""``outlast learn``: five lessons on high availability, each a question, a prediction, and the drill that answers."""
+"""``outlast learn``: five lessons on high availability. In each, the user predicts a result and a drill shows it."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def _teach(number: int, known: tuple[Mapping[str, Any], ...]) -> int:
     from outlast.cli.main import run  # here: it is what runs this command
 
     code = run(words)
-    if code not in (0, 1):  # neither pass nor fail: nothing was shown
+    if code not in (0, 1):  # neither pass nor fail, so the drill has not answered the question
         return code
     right = lesson["right"]
     verdict = "" if said is None else "You were right. " if said == right else f"You answered {said}. "

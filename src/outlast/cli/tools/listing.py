@@ -99,7 +99,7 @@ def _suites() -> list[dict[str, JSON]]:
 
 
 def _faults() -> list[dict[str, JSON]]:
-    """Ask each fault whether it could be injected into the default cluster, by this user, on this kernel."""
+    """List the faults, and whether this user can inject each into the default cluster on this machine."""
     from outlast.clusters import lifecycle
     from outlast.config import load_cluster
     from outlast.faults.registry import FAULTS, faults
@@ -196,7 +196,7 @@ def _runs() -> list[dict[str, JSON]]:
 
 
 def _run(folder: Path) -> dict[str, JSON]:
-    """Return a run's row. One that cannot be opened has the reason, and does not hide the others."""
+    """Return a run's row. An unreadable run gets a row with the error, so that the others are still listed."""
     try:
         return _readable_run(folder)
     except (HistoryError, OSError) as error:
@@ -255,7 +255,7 @@ _COLUMNS: Final[Mapping[str, tuple[str, ...]]] = {
     "settings": ("key", "description"),
     "dashboards": ("name", "title", "about"),
 }
-"""The fields that the table shows, where that is not all of them."""
+"""The columns of the table, for the kinds that do not show every field."""
 
 _HEADINGS: Final = {"about": "description", "meaning": "limit"}
 _SHOWN: Final = ("drills", "faults", "suites", "presets", "workloads", "checks")
@@ -282,7 +282,7 @@ def ls(kind: str, as_json: bool) -> None:
     columns = _COLUMNS.get(kind) or tuple(dict.fromkeys(every))
     headings = _HEADINGS | ({} if "about" in columns else {"title": "description"})
     shown = table(*(headings.get(key, key) for key in columns))
-    shown.columns[0].no_wrap = True  # a name must stay in one piece, to be copied
+    shown.columns[0].no_wrap = True  # a wrapped name could not be copied
     for item in items:
         shown.add_row(*(literal_text(_cell(item, key)) for key in columns))
     # Scripts read labs and runs line by line. ERR knows the terminal's width even if stdout is a pipe.
@@ -296,7 +296,7 @@ def _cell(item: Mapping[str, JSON], key: str) -> str:
     if key == "about" and isinstance(reason := item.get("available"), str):
         return f"{value} [unavailable: {reason}]"
     if key == "description" and "scope" in item:
-        # The default of a drill's cluster is not in the form that a file takes.
+        # The default of a drill's `cluster` is omitted, because it is not in the format that a file uses.
         default = "" if item.get("key") == "cluster" else _cell(item, "default")
         return f"{value} [{item['scope']} setting{default and f'; default: {default}'}]"
     if (key, value) == ("verdict", "runs"):

@@ -1,6 +1,7 @@
-"""JSON schemas of what people write: editors complete keys, names of faults, workloads and checks, and show mistakes.
+"""JSON schemas of cluster and drill files.
 
-They say which words there are; `outlast validate` says whether these make sense together.
+Editors use them to show mistakes, and to complete keys and the names of faults, workloads and checks. A schema
+lists only the valid keys and values. ``outlast validate`` checks whether they make sense together.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ def schema(kind: str) -> dict[str, JSON]:
     made: dict[str, Any] = TypeAdapter[Any](ClusterSpec if kind == "cluster" else DrillSpec).json_schema()
     parts, properties = made["$defs"], made["properties"]
     if kind == "cluster":
-        del parts["NodeSpec"]["required"]  # a node without a name is given one
+        del parts["NodeSpec"]["required"]  # a node without a name gets a generated one
     else:
         step = parts["TimelineEntry"]["properties"]
         step["fault"] = {"enum": [fault.name for fault in faults()], "description": "the fault to inject"}

@@ -1,4 +1,4 @@
-"""``outlast validate``: whether a cluster or drill file makes sense, and what it describes."""
+"""``outlast validate``: validates a cluster or drill file, and summarizes it."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ValidateOptions(RunOptions):
-    """The options of ``drill`` that change the answer. No choice is drawn, so the seed does not matter."""
+    """The options of ``drill`` that affect validation. The seed is unused, because no random choice is made."""
 
     seed: int = 0
     duration: str | None = None
