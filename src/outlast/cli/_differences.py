@@ -30,7 +30,7 @@ def warn_of_differences(specs: Iterable[ClusterSpec]) -> None:
 def require_acceptance(*specs: ClusterSpec) -> None:
     """Print the decisive differences, and raise ConfigError unless the user accepts them.
 
-    A command that compares passing with failing runs would work for minutes and then have no pass to count.
+    Otherwise, a command that compares passing with failing runs would work for minutes, although no run could pass.
     """
     warn_of_differences(specs)
     for spec in specs:

@@ -1,7 +1,8 @@
-"""Imports what a drill needs once, and forks a process for each run. ``campaigns/_forked_runs.py`` is the other end.
+"""A server that imports a drill's modules once, and forks a process for each run.
 
-Each request on stdin has the arguments, the directory for the run, and three descriptors: stdout, stderr, and a pipe
-that gets the run's pid and later its exit status. The kernel sends SIGTERM to the runs when this process ends.
+Its client is ``campaigns/_forked_runs.py``. Each request on stdin contains the arguments, the directory for the
+run, and three file descriptors: stdout, stderr, and a pipe that receives the run's PID and later its exit
+status. The kernel sends SIGTERM to the runs when this process ends.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""A process that makes one run of a campaign after another, and may keep its lab in between.
+"""A worker process that executes a campaign's runs one after another, and may keep its lab between them.
 
-It reads a line of JSON for each run, ``{"words": […], "reuse": bool}``, and runs ``outlast WORDS --json``. After the
-command's own line it prints ``{"exit": code, "reused": bool}``. It removes its lab and exits after a run that does not
-pass, at the end of its input, and on SIGTERM.
+It reads one line of JSON for each run, ``{"words": […], "reuse": bool}``, and runs ``outlast WORDS --json``.
+After the command's own output, it prints ``{"exit": code, "reused": bool}``. It removes its lab and exits after
+a run that does not pass, at the end of its input, and on SIGTERM.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from outlast.run.kept_lab import KEPT_LAB, KeptLab
 
 
 def serve(kept: KeptLab) -> None:
-    """Make the runs that are asked for, until one does not pass."""
+    """Execute the runs that stdin requests, until one does not pass."""
     for line in sys.stdin:
         asked = json.loads(line)
         KEPT_LAB.set(kept if asked["reuse"] else None)
@@ -41,7 +41,7 @@ def _exit_on_sigterm() -> None:
 
 
 def main() -> None:
-    """Serve, and remove the lab however that ends."""
+    """Serve requests, and always remove the lab afterwards."""
     kept = KeptLab()
     _exit_on_sigterm()
     try:

@@ -1,4 +1,4 @@
-"""Every command of ``outlast``, without importing any of them."""
+"""Lists every command of ``outlast``, without importing any of them."""
 
 from __future__ import annotations
 

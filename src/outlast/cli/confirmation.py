@@ -11,7 +11,7 @@ from outlast.report.literal import literal
 
 ANSWER_TIMEOUT_S: Final = 300.0
 _DECLINED: Final[set[str]] = set()
-"""Questions that were answered no: a suite does not ask again for each of its drills."""
+"""The questions that the user has declined, so that a suite does not ask again for each of its drills."""
 
 
 async def confirm(question: str) -> bool:
@@ -35,7 +35,7 @@ async def confirm(question: str) -> bool:
 
 
 def _is_in_foreground() -> bool:
-    """Whether there is a terminal to read from: a background job that tried would be stopped."""
+    """Return whether this process can read from a terminal. A background job that tried would be stopped."""
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False
     try:

@@ -1,6 +1,6 @@
-"""What a person sees at a terminal beyond plain lines: tables, colours, lines that change in place.
+"""Terminal output beyond plain lines: tables, colours, and lines that are updated in place.
 
-A module of its own, because Rich takes longer to import than most small commands need to do their work.
+This is a separate module because importing Rich takes longer than most small commands need to run.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from outlast.plugins.postgres.builds.fetch_consent import CONFIRM
 from outlast.report.literal import literal_text
 
 PLAIN_WIDTH: Final = 10_000
-"""The width of output that goes to a file or a pipe: so wide that no table cell is wrapped."""
+"""The line width for output to a file or a pipe. It is large enough that no table cell is wrapped."""
 
 
 class _Unpadded:
-    """A table without the spaces that fill its lines up to the width of the widest."""
+    """Renders a table without trailing spaces."""
 
     def __init__(self, padded: Table) -> None:
         self._padded = padded
@@ -38,18 +38,17 @@ class _Unpadded:
 
 
 class DataConsole(Console):
-    """stdout. No line of a table ends in spaces."""
+    """The console for stdout. It prints tables without trailing spaces."""
 
     def print(self, *objects: Any, **style: Any) -> None:
-        """Print objects as Rich does, but tables without padding at the end of their lines."""
         super().print(*(_Unpadded(one) if isinstance(one, Table) else one for one in objects), **style)
 
 
 class LogConsole(Console):
-    """stderr, in the manner that -q and --log-format ask for."""
+    """The console for stderr. It respects ``-q`` and ``--log-format``."""
 
     def print(self, *objects: Any, **style: Any) -> None:
-        """Print a line: with -q only where it is an error or its hint."""
+        """Print a line as text or JSON. With ``-q``, only errors and their hints are printed."""
         text = " ".join(str(part) for part in objects)
         level, colon, message = text.partition(": ")
         is_error = colon != "" and level in ("error", "hint")
@@ -64,7 +63,7 @@ ERR: Final = LogConsole(stderr=True, highlight=False, soft_wrap=True)
 
 
 class Reporter:
-    """Tells a person what long work is at: one changing line on a terminal, plain lines elsewhere."""
+    """Reports the progress of a long operation: as one updating line on a terminal, and as plain lines otherwise."""
 
     def __init__(self, title: str, *, quiet: bool = False) -> None:
         self._title = title
@@ -77,11 +76,11 @@ class Reporter:
 
     @property
     def is_live(self) -> bool:
-        """Whether what it shows changes in place."""
+        """Whether the output is updated in place."""
         return self._status is not None
 
     def show_below(self, body: RenderableType | None) -> None:
-        """Show something below the line, until other is shown there or, with None, nothing; on a terminal only."""
+        """Replace what is shown below the progress line, or clear it with None. This works only on a terminal."""
         self._below = body
         self._draw()
 
@@ -103,7 +102,7 @@ class Reporter:
             self._status.stop()
 
     async def _confirm(self, question: str) -> bool:
-        """Ask a yes-or-no question, with the changing line out of its way."""
+        """Ask a yes-or-no question, and hide the progress line until it is answered."""
         from outlast.cli.confirmation import confirm  # here: most commands ask nothing
 
         if self._status is not None:
@@ -115,7 +114,7 @@ class Reporter:
                 self._status.start()
 
     def __call__(self, message: str) -> None:
-        """Say what the work is at."""
+        """Report a progress message."""
         if self._quiet:
             return
         self._words = message
@@ -126,7 +125,7 @@ class Reporter:
 
 
 class Watcher:
-    """Shows something that changes: in place on a terminal; elsewhere a line whenever its words are new."""
+    """Shows a changing state. A terminal is updated in place; other output gets a new line for each change."""
 
     def __init__(self, console: Console = OUT) -> None:
         self._live = Live(console=console, auto_refresh=False) if console.is_terminal else None
@@ -142,7 +141,7 @@ class Watcher:
             self._live.stop()
 
     def __call__(self, headline: str, body: RenderableType, summary: str) -> None:
-        """Show headline and body, or headline and words where nothing can be overwritten."""
+        """Show ``headline`` with ``body`` on a terminal, and with ``summary`` otherwise."""
         if self._live is not None:
             self._live.update(Group(literal_text(headline), body), refresh=True)
         elif (line := f"{headline}; {summary}") != self._last:
@@ -151,7 +150,7 @@ class Watcher:
 
 
 def table(*columns: str) -> Table:
-    """Return an empty table in the house's style."""
+    """Return an empty table in Outlast's standard style."""
     made = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
         made.add_column(column, overflow="fold")

@@ -1,4 +1,4 @@
-"""What every command has beside its own options: examples, completion of names, and values that are set elsewhere.
+"""Features that all commands share: examples, shell completion, common options and configured defaults.
 
 An option's value comes from the command line, else from the environment (``OUTLAST_UP_PROFILE``), else from the
 configuration file. Source: click's documentation, "Options", "Shell Completion"; XDG Base Directory Specification.
@@ -39,7 +39,7 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
     ("", "lab"): "labs",
     ("", "system"): "presets",
 }
-"""What ``outlast ls`` lists of the values of a parameter, by command and parameter; "" for every command."""
+"""Maps (command, parameter) to the ``outlast ls`` kind that completes it. The command "" matches every command."""
 
 _START_CLUSTERS: Final = (
     "up",
@@ -57,7 +57,7 @@ _START_CLUSTERS: Final = (
 
 
 class Name(ValueType[str]):
-    """A text that is, as a rule, one of the names that ``outlast ls KIND`` lists: a shell completes it."""
+    """A string parameter that the shell completes with the names that ``outlast ls KIND`` lists."""
 
     name = "text"
 
@@ -65,13 +65,12 @@ class Name(ValueType[str]):
         self._kind = kind
 
     def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> str:
-        """Return it as it is: the command knows what else it may be."""
+        """Accept any string. The command validates it, because it may also take other values, such as a path."""
         return str(value)
 
     def shell_complete(
         self, context: click.Context, param: click.Parameter, incomplete: str
     ) -> list[CompletionItem]:
-        """Return the names that begin so."""
         from click.shell_completion import CompletionItem  # here: only a shell that completes asks for them
 
         from outlast.cli.tools.listing import KINDS
@@ -81,7 +80,7 @@ class Name(ValueType[str]):
 
 
 def manner_options(*, hidden: bool) -> list[click.Parameter]:
-    """Return -v, -q and --log-format, which set how stderr is written."""
+    """Return the options -v, -q and --log-format, which control the output on stderr."""
 
     def take(_context: click.Context, option: click.Parameter, value: bool | str | None) -> None:
         if value:
@@ -117,7 +116,7 @@ def _fetch_option() -> click.Option:
 
 
 def equip(command: click.Command, name: str) -> None:
-    """Give a command its examples, the variables of its options, and names to complete. Twice is as once."""
+    """Add the common options, examples, environment variables and completion to a command. This is idempotent."""
     from outlast.cli.options import ProgramCommand  # here: the list of commands needs none of it
 
     if command.context_class is not HelpContext and not isinstance(command, ProgramCommand):
@@ -143,9 +142,10 @@ def configuration_file() -> Path:
 
 
 def configured(is_command: Callable[[str], bool]) -> dict[str, Any]:
-    """Return what the configuration file sets, by command and option; {} when there is none.
+    """Return the settings in the configuration file by command and option, or {} if there is no such file.
 
-    Raises ConfigError for what is no TOML, and for a section that is no command.
+    Raises:
+        ConfigError: The file is not valid TOML, or a section is not the name of a command.
     """
     file = configuration_file()
     if not file.is_file():
@@ -170,9 +170,10 @@ def configured(is_command: Callable[[str], bool]) -> dict[str, Any]:
 
 
 def parameters(command: click.Command, options: Mapping[str, object]) -> dict[str, object]:
-    """Return the options of a section of the configuration file by the names that click has for them.
+    """Translate the option names in a section of the configuration file into click's parameter names.
 
-    Raises ConfigError for an option that the command does not have.
+    Raises:
+        ConfigError: The command does not have one of the options.
     """
     known = {_long(param): param.name for param in command.params if isinstance(param, click.Option)}
     for option in options:
@@ -187,5 +188,5 @@ def parameters(command: click.Command, options: Mapping[str, object]) -> dict[st
 
 
 def _long(option: click.Option) -> str:
-    """Return an option as it is written, without its dashes."""
+    """Return an option's longest name, without the leading dashes."""
     return max(option.opts, key=len).lstrip("-")

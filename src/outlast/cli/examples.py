@@ -80,4 +80,4 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     "bench": ("bench bringup", "bench commands --json"),
     "clean": ("clean", "clean --runs --older-than 30d"),
 }
-"""By command, without the program's name."""
+"""The example command lines for each command, without the leading ``outlast``."""

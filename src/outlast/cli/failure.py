@@ -1,4 +1,4 @@
-"""What stopped a command, told to a person on stderr and, with ``--json``, as one document on stdout too."""
+"""Reports the error that stopped a command: on stderr and, with ``--json``, also as a JSON document on stdout."""
 
 from __future__ import annotations
 
@@ -26,15 +26,18 @@ REFUSED: Final = (
     errno.ELOOP,
     errno.ENAMETOOLONG,
 )
-"""What a file system says of a place that a person named, and that nobody foresaw."""
+"""File system errors that indicate a bad path from the user, not a bug, even if no command handles them."""
 
 
 @dataclass(frozen=True, slots=True)
 class CommandFailure:
-    """Why a command ended early, as ``--json`` has it.
+    """Why a command ended early, in the form that ``--json`` prints.
 
-    kind: usage, interrupted, disk-full, refused, bug, or that of the error (errors.py) in small letters: config,
-    unavailable, cluster, … key: of a setting, or the option. line: 1-based.
+    Attributes:
+        kind: ``usage``, ``interrupted``, ``disk-full``, ``refused`` or ``bug``. For an error from errors.py, it
+            is the class name in lower case without "Error", such as ``config``, ``unavailable`` or ``cluster``.
+        key: The setting or the option that caused the error.
+        line: The line in ``file``, starting at 1.
     """
 
     kind: str
@@ -46,7 +49,7 @@ class CommandFailure:
 
 
 def failure_of(error: BaseException) -> tuple[CommandFailure, int]:
-    """Return what an error means to a person, and the exit code."""
+    """Return the user-facing description of an error, and the exit code."""
     if isinstance(error, click.ClickException):
         return _usage(error), USAGE
     if isinstance(error, OutlastError):
@@ -85,7 +88,7 @@ def _usage(error: click.ClickException) -> CommandFailure:
 
 
 def tell(error: BaseException, arguments: Sequence[str]) -> int:
-    """Print why a command ended early, as its arguments ask for, and return its exit code."""
+    """Print why a command ended early, also as JSON if ``arguments`` has ``--json``. Return the exit code."""
     failure, code = failure_of(error)
     if MANNER.verbose and failure.kind not in ("usage", "interrupted"):
         traceback.print_exception(error)
@@ -99,7 +102,7 @@ def tell(error: BaseException, arguments: Sequence[str]) -> int:
 
 
 def _complain(failure: CommandFailure) -> None:
-    """Print an error and its hint to stderr, taken literally."""
+    """Print an error and its hint to stderr, without interpreting markup."""
     from rich.text import Text  # here: a command that ends well does not wait for Rich
 
     from outlast.cli.console import ERR

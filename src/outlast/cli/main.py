@@ -1,4 +1,4 @@
-"""The ``outlast`` program: its groups of commands, and how every error ends."""
+"""The entry point of the ``outlast`` program. It loads commands on demand, and turns errors into exit codes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ from outlast.former_name import FORMER_NAME, variable_warnings
 
 READER_GONE: Final = 141
 COLLECT_AFTER: Final = (20_000, 20, 20)
-"""Allocations before the collector looks: imports make few cycles, and looking cost a tenth of a small command."""
+"""The garbage collector's thresholds.
+
+They are raised because imports create few cycles, and the default thresholds cost a tenth of a small command's
+time.
+"""
 
 COMMON: Final = ("drill", "suite", "assess", "report", "ls", "show", "up", "status", "psql", "down", "doctor")
 """The commands that ``--help`` describes. It lists the others by name."""
@@ -43,7 +47,7 @@ COMMANDS: Final = {
 
 
 class LazyGroup(click.Group):
-    """Imports a command's module when that command is asked for: most need only a part of the house.
+    """Imports a command's module only when the command is used, because most commands need little of Outlast.
 
     Source: click's documentation, "Lazily Loading Subcommands".
     """
@@ -51,11 +55,10 @@ class LazyGroup(click.Group):
     context_class = HelpContext
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the names of all commands."""
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Return a command, by its name or an alias, from its module; None when there is none of that name."""
+        """Import and return a command by its name or alias, or return None if there is no such command."""
         cmd_name = ALIASES.get(cmd_name, cmd_name)
         if cmd_name not in COMMANDS:
             return None
@@ -67,7 +70,11 @@ class LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Return the command that the first word names, with its defaults. Raises UsageError with the closest name."""
+        """Return the command that the first argument names, and apply its configured defaults.
+
+        Raises:
+            UsageError: The command is unknown. The message suggests the closest name.
+        """
         if args[0] == "help" and not ctx.resilient_parsing:
             topic = [word for word in args[1:] if word != "help" and not word.startswith("-")]
             if not topic:
@@ -90,7 +97,7 @@ class LazyGroup(click.Group):
         return super().resolve_command(ctx, args)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write where to start and the commands, and only then the options."""
+        """Write the first steps and the commands before the options."""
         with formatter.section("Get started"):
             formatter.write_dl(FIRST_STEPS, col_max=max(len(step) for step, _ in FIRST_STEPS))
         self.format_commands(ctx, formatter)
@@ -111,7 +118,7 @@ class LazyGroup(click.Group):
 
 
 def _warn_of_hidden_directories(args: list[str]) -> None:
-    """Warn if the name of a cluster is both a preset's, which takes precedence, and a directory's."""
+    """Warn if a cluster argument names both a preset and a directory, because the preset takes precedence."""
     words = [part for word in args for part in word.split("=", 1)]
     for before, name in itertools.pairwise(words):
         if before in ("--system", "up", "assess", "validate") and os.path.isdir(name):  # noqa: PTH112
@@ -122,7 +129,7 @@ def _warn_of_hidden_directories(args: list[str]) -> None:
 
 
 def _aliases(command: str) -> str:
-    """Return the other names of a command, as the list of commands has them."""
+    """Format a command's aliases for the list of commands."""
     names = [alias for alias, name in ALIASES.items() if name == command]
     return f" (or: {', '.join(names)})" if names else ""
 
@@ -144,28 +151,28 @@ def outlast_command() -> None:
 
 
 def main() -> None:
-    """Run the command line and exit with the code that its verdict or error has."""
+    """Run the command line, and exit with the code of its verdict or error."""
     code = run(sys.argv[1:])
-    gc.freeze()  # collecting at exit frees what the kernel is about to free
+    gc.freeze()  # skips the collection at exit, because the kernel frees the memory anyway
     sys.exit(code)
 
 
 def run(arguments: list[str], command: click.Command = outlast_command, program: str = "outlast") -> int:
-    """Run one command and return its exit code. An error is one line and, where there is one, a hint."""
+    """Run one command and return its exit code. An error is printed as one line, followed by its hint if any."""
     MANNER.verbose = MANNER.quiet = MANNER.as_json = False
     gc.set_threshold(*COLLECT_AFTER)
-    # Its warnings tell of connections that faults have cut: that is our business, not news.
+    # psycopg warns about connections that faults have cut, which is expected here.
     logging.getLogger("psycopg").setLevel(logging.CRITICAL)
     try:
         defaults = conventions.configured(COMMANDS.__contains__) if command is outlast_command else {}
         result = command.main(arguments, prog_name=program, standalone_mode=False, default_map=defaults)
     except click.exceptions.Exit as stop:
         return stop.exit_code
-    except (BrokenPipeError, SystemExit) as left:  # click, too, leaves by itself when nobody reads on
-        if isinstance(left, SystemExit) and left.code == 0:  # it has completed a word for a shell
+    except (BrokenPipeError, SystemExit) as left:  # click also exits by itself on a broken pipe
+        if isinstance(left, SystemExit) and left.code == 0:  # shell completion has finished
             return 0
         nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, 1)  # what is left in the buffer must not fail again at the end
+        os.dup2(nowhere, 1)  # so that flushing the buffer at exit does not fail again
         os.close(nowhere)
         return READER_GONE
     except (Exception, KeyboardInterrupt) as error:  # noqa: BLE001 - the last resort
@@ -173,7 +180,7 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
 
         return tell(error, arguments)
     finally:
-        _warn_of_former_names(program)  # last: only now is it known how stderr is to be written
+        _warn_of_former_names(program)  # last, because -q and --log-format have been parsed by now
     return result if isinstance(result, int) else 0
 
 

@@ -1,4 +1,4 @@
-"""The options that several commands share, and the words that repeat a command."""
+"""The options that several commands share, and helpers that build the command line to repeat a run."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ _FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", _ACCEPT_ON: "--accept-differ
 
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
-"""Of a seed nobody chose: short enough to be read out."""
+"""The size of a generated seed. It is small so that the seed is easy to read out."""
 
 
 class Duration(ValueType[float]):
-    """``300`` or ``300s`` or ``5m``, in seconds. none: whether 0 will do."""
+    """A duration such as ``300``, ``300s`` or ``5m``, converted to seconds. Zero is valid only with ``none``."""
 
     name = "duration"
 
@@ -39,7 +39,6 @@ class Duration(ValueType[float]):
         self._none = none
 
     def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> float:
-        """Return the seconds."""
         try:
             seconds = parse_duration_s(value if isinstance(value, int | float) else str(value))
         except ValueError as error:
@@ -50,12 +49,12 @@ class Duration(ValueType[float]):
 
 
 class OutputFile(ValueType[str]):
-    """A file to be written at the end, perhaps after hours: refused now where that cannot be."""
+    """The path of an output file. It is validated at the start, because it may not be written until hours later."""
 
     name = "file"
 
     def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> str:
-        """Return its path."""
+        """Return the path, or fail if no file can be written there."""
         path = Path(str(value))
         try:
             if path.is_dir():
@@ -65,16 +64,19 @@ class OutputFile(ValueType[str]):
                 self.fail(f"{there} is not a directory", param, context)
             if not os.access(there, os.W_OK):
                 self.fail(f"{there} is not writable", param, context)
-        except (OSError, ValueError) as error:  # a name too long, a NUL
+        except (OSError, ValueError) as error:  # the name is too long, or contains a NUL
             self.fail(f"invalid file name: {getattr(error, 'strerror', None) or error}", param, context)
         return str(path)
 
 
 @dataclass(frozen=True, slots=True)
 class RunOptions:
-    """What a person said of a run, by the options that a command has of these.
+    """The options that commands share for a run. Those that a command does not offer keep their defaults.
 
-    sets: of --set. junit_file: where JUnit XML goes. as_json: whether one JSON document is printed.
+    Attributes:
+        sets: The values of ``--set``.
+        junit_file: The file to write JUnit XML to.
+        as_json: Whether to print the result as one JSON document.
     """
 
     seed: int
@@ -94,18 +96,22 @@ class RunOptions:
     accept_differences: bool = field(default=False, kw_only=True)
 
     def lab_words(self) -> list[str]:
-        """Return the options that name the same running cluster again; none for a fresh lab."""
+        """Return the arguments that select the same running cluster, if any, and ``--accept-differences`` if set."""
         own = given(*(("--dsn", dsn) for dsn in self.dsn), *(("--allow", what) for what in self.allow))
         accepted = [_FLAGS[_ACCEPT_ON]] if self.accept_differences else []
         return [*(own or given(("--lab", self.lab))), *accepted]
 
     def overrides(self, **more: str | None) -> tuple[str, ...]:
-        """Return --set with the options that are settings, too. more: further ones, by key, where they were given."""
+        """Return the values of ``--set``, followed by the options that stand for settings, as KEY=VALUE.
+
+        Args:
+            more: Further settings by key. Those without a value are omitted.
+        """
         own = settings(profile=self.profile, runtime=self.runtime, image=self.image, **more)
         return (*self.sets, *own, *([FAST_FORWARD_ON] if self.fast_forward else []))
 
     def words(self) -> list[str]:
-        """Return the options that decide what a run does, as they were typed, and its seed: they repeat it."""
+        """Return the arguments that repeat the run: the options that affect it, and finally its seed."""
         names = ("system", "profile", "runtime", "image", "route")
         typed = given(*((f"--{name}", getattr(self, name)) for name in names))
         typed += ["--fast-forward"] if self.fast_forward else []
@@ -114,7 +120,12 @@ class RunOptions:
     def request(
         self, replay: Sequence[str], say: Callable[[str], None], overrides: Sequence[str]
     ) -> RunRequest:
-        """Return what is to be run. replay: the command that repeats it, word by word. say: is told of progress."""
+        """Return the request for a run.
+
+        Args:
+            replay: The command line that repeats the run.
+            say: Called with each progress message.
+        """
         from outlast.run.request import RunRequest  # here: most commands run nothing
 
         return RunRequest(
@@ -130,25 +141,25 @@ class RunOptions:
 
 
 def settings(**given: str | None) -> list[str]:
-    """Return the options that were given as KEY=VALUE, as --set takes them. An image implies containers."""
+    """Format the options that have a value as KEY=VALUE, for ``--set``. An image implies the Docker runtime."""
     if given.get("image") and not given.get("runtime"):
         given["runtime"] = "docker"
     return [f"{key}={value}" for key, value in given.items() if value]
 
 
 def own_words(arguments: Sequence[str]) -> Sequence[str]:
-    """Return the words that are ours: those after ``--`` belong to the program that a command runs."""
+    """Return Outlast's own arguments. Those after ``--`` belong to the program that the command runs."""
     return arguments[: arguments.index("--")] if "--" in arguments else arguments
 
 
 class ProgramCommand(click.Command):
-    """A command that hands words to a program; its own long options may stand before, among and after them."""
+    """A command that passes arguments on to a program. Its own options may be mixed in with those arguments."""
 
     program_knows_dashes = True
-    """Whether a ``--`` among its words is for the program too."""
+    """Whether ``--`` itself is passed on to the program."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Read our options first, wherever they stand before a ``--``; the rest keeps its order."""
+        """Parse the command's own options anywhere before ``--``, and keep the other arguments in order."""
         known = {
             name: param for param in self.params if isinstance(param, click.Option) for name in param.opts
         }
@@ -170,7 +181,7 @@ Decorator = Callable[[Callable[..., object]], Callable[..., object]]
 
 
 def collect(into: type, *options: Decorator) -> Decorator:
-    """Add options to a command that is given all of their values as one: ``options``, of the dataclass ``into``."""
+    """Add options to a command, and pass their values as one argument, ``options``, of the dataclass ``into``."""
 
     def decorate(command: Callable[..., object]) -> Callable[..., object]:
         @wraps(command)
@@ -264,7 +275,7 @@ def seed_option(
     about: str = "Random seed. Use the seed of an earlier run to repeat its random choices.",
     top: int = SEED_MAX,
 ) -> Callable[[F], F]:
-    """Return --seed: from what all choices of a run follow. The command is given one in any case: drawn if none is."""
+    """Return the ``--seed`` option, which determines a run's random choices. It defaults to a random seed."""
 
     def chosen(_context: click.Context, _param: click.Parameter, seed: int | None) -> int:
         return secrets.randbits(_DRAWN_BITS) if seed is None else seed
@@ -273,14 +284,17 @@ def seed_option(
 
 
 def webhook_option(command: F) -> F:
-    """Add --webhook URL: whom to tell of failovers, alerts and verdicts. Its value is chosen, not passed on."""
+    """Add ``--webhook URL``, which receives failovers, alerts and verdicts.
+
+    The URL is registered with ``choose`` instead of being passed to the command.
+    """
 
     def chosen(_context: click.Context, _param: click.Parameter, url: str | None) -> None:
         from outlast.notify.webhook import choose, receiver  # here: most commands tell nobody
 
         if url is not None:
             choose(url)
-        receiver()  # one named by the environment is refused now, not after a lab is up
+        receiver()  # rejects an invalid URL from the environment now, before a lab starts
 
     option = click.option(
         "--webhook", metavar="URL", expose_value=False, callback=chosen,
@@ -290,7 +304,7 @@ def webhook_option(command: F) -> F:
 
 
 def as_it_is(lab: str | None, *changes: object) -> None:
-    """Raise UsageError when a lab that is up is named and what would make another of it too."""
+    """Raise UsageError if ``--lab`` is combined with an option that would change the cluster."""
     if lab is not None and any(changes):
         raise click.UsageError(
             "--lab uses a running cluster, so it cannot be combined with --system, --profile or --set for a cluster "
@@ -299,10 +313,10 @@ def as_it_is(lab: str | None, *changes: object) -> None:
 
 
 def given(*pairs: tuple[str, str | None]) -> list[str]:
-    """Return the words of those options that have a value, to repeat a command with."""
+    """Flatten the (option, value) pairs that have a value into command-line arguments."""
     return [word for option, value in pairs if value for word in (option, value)]
 
 
 def set_words(overrides: Sequence[str]) -> list[str]:
-    """Return overrides as the words that give them again."""
+    """Convert overrides back into command-line arguments."""
     return [word for text in overrides for word in ([_FLAGS[text]] if text in _FLAGS else ["--set", text])]

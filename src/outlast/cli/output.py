@@ -1,8 +1,10 @@
-"""What commands print, and how they end.
+"""The output and the exit codes of commands.
 
-Data goes to stdout, everything else to stderr. ``--json`` prints one document. Exit: 0 pass, 1 fail, 2 unknown or
-invalid, 64 bad usage or configuration, 70 our own fault, 130 interrupted, 141 when the reader of our
-output went away before its end (as the shell says of a program that SIGPIPE ended).
+Data goes to stdout, and everything else to stderr. ``--json`` prints one document.
+
+The exit code is 0 for a pass, 1 for a failure, 2 for unknown or invalid, 64 for bad usage or configuration, 70
+for an internal error and 130 for an interruption. It is 141 if the reader of stdout closed the pipe early,
+which is what a shell reports for SIGPIPE.
 """
 
 from __future__ import annotations
@@ -27,14 +29,14 @@ if TYPE_CHECKING:
 
 
 def open_closed_streams() -> None:
-    """Put /dev/null where our input, output or errors were closed, so that no file of ours takes their numbers."""
+    """Open /dev/null for each standard stream that is closed, so that no other file gets its descriptor."""
     for number, name, mode in ((0, "stdin", "r"), (1, "stdout", "w"), (2, "stderr", "w")):
         if getattr(sys, name) is None:
             descriptor = os.open(os.devnull, os.O_RDWR)
             if descriptor != number:
                 os.dup2(descriptor, number)
                 os.close(descriptor)
-            setattr(sys, name, open(number, mode, closefd=False))  # noqa: SIM115 - it lives as long as we do
+            setattr(sys, name, open(number, mode, closefd=False))  # noqa: SIM115 - stays open until exit
 
 
 open_closed_streams()
@@ -42,9 +44,12 @@ open_closed_streams()
 
 @dataclass(slots=True)
 class Manner:
-    """How stderr is written, for the whole program.
+    """The program-wide settings for output on stderr.
 
-    verbose: with tracebacks. quiet: errors only. as_json: one JSON document a line.
+    Attributes:
+        verbose: Print tracebacks and full reports.
+        quiet: Print only errors.
+        as_json: Print each message as one line of JSON.
     """
 
     verbose: bool = False
@@ -56,13 +61,13 @@ MANNER: Final = Manner()
 
 
 def log_line(level: str, message: str) -> None:
-    """Write a line to stderr as JSON: ``{"time", "level", "message"}``. level: info, warning, error or hint."""
+    """Write ``{"time", "level", "message"}`` to stderr as one line. The level is info, warning, error or hint."""
     entry = {"time": datetime.now(UTC).isoformat(timespec="milliseconds"), "level": level, "message": message}
     sys.stderr.write(json.dumps(entry) + "\n")
 
 
 def warn(message: str) -> None:
-    """Write a warning to stderr, in the manner that the command line asked for."""
+    """Write a warning to stderr, respecting ``-q`` and ``--log-format``."""
     if MANNER.quiet:
         return
     if MANNER.as_json:
@@ -72,7 +77,7 @@ def warn(message: str) -> None:
 
 
 EXIT_CODES: Final[Mapping[str, int]] = {"pass": 0, "fail": 1, "unknown": 2, "invalid": 2}
-"""By verdict."""
+"""The exit code for each verdict."""
 
 T = TypeVar("T")
 
@@ -110,9 +115,10 @@ def _is_markup(path: Path) -> bool:
 
 
 def write_file(path: str, text: str, *, private: bool = False) -> None:
-    """Write an OutputFile and make the folders it is in. private: nobody but its owner may read it.
+    """Write an output file, and create its parent directories. Raises ConfigError on failure.
 
-    Raises ConfigError when that cannot be done after all.
+    Args:
+        private: If the file is new, make it accessible only to its owner.
     """
     try:
         Path(path).parent.mkdir(parents=True, exist_ok=True)
@@ -130,12 +136,12 @@ def print_json(document: JSON) -> None:
 
 
 def say(text: str) -> None:
-    """Print a line for a person to stdout, taken literally: no markup in names or messages has an effect."""
+    """Print a line to stdout literally, so that markup in names or messages has no effect."""
     sys.stdout.write(f"{literal(text)}\n")
 
 
 def run_async(work: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine to its end; SIGTERM and Ctrl-C cancel it, and it is let clean up."""
+    """Run a coroutine to completion. SIGTERM, SIGHUP and Ctrl-C cancel it, and wait for it to clean up."""
     import asyncio  # here: --help and --version would take a third longer
 
     async def guarded() -> T:
@@ -146,7 +152,7 @@ def run_async(work: Coroutine[Any, Any, T]) -> T:
 
         def stop() -> None:
             nonlocal stopped
-            if not stopped:  # once: a second signal must not interrupt the cleaning up
+            if not stopped:  # a second signal must not interrupt the clean-up
                 stopped = True
                 task.cancel()
 
@@ -164,7 +170,7 @@ def run_async(work: Coroutine[Any, Any, T]) -> T:
 
 
 def asynchronous(command: Callable[..., Coroutine[Any, Any, object]]) -> Callable[..., object]:
-    """Make a click command of a coroutine function."""
+    """Wrap a coroutine function so that click can call it as a command."""
 
     @functools.wraps(command)
     def call(*args: object, **kwargs: object) -> object:

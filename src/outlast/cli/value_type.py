@@ -1,4 +1,4 @@
-"""The base classes of our option types, for every supported version of click."""
+"""Base classes for Outlast's option types that work with every supported version of click."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ else:
 
 
 class RegisteredChoice(_Choice):
-    """A choice among names that plugins offer. They are read only when the option is given, shown or completed."""
+    """A choice among names that plugins offer. They are loaded only when the option is given, shown or completed."""
 
     def __init__(self, names: Callable[[], Iterable[str]]) -> None:
         self._names = names
@@ -29,5 +29,4 @@ class RegisteredChoice(_Choice):
 
     @cached_property
     def choices(self) -> tuple[str, ...]:  # type: ignore[override]
-        """The names."""
         return tuple(dict.fromkeys(self._names()))
